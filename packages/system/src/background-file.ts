@@ -1,7 +1,7 @@
 /**
  * Writes a small file that a running agent replaces from time to time, such as its list of peers. Node's thread pool
- * does the writing and syncing, so a slow disk does not delay requests. As with `writeDurably`, a power loss leaves
- * either the old content or the new.
+ * does the writing and syncing, so a slow disk does not delay requests. A power loss leaves either the old content or
+ * the new.
  */
 import { open, rename } from "node:fs/promises";
 import { dirname } from "node:path";

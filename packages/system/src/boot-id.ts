@@ -6,9 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
-/**
- * Returns undefined except on Linux. The trailing newline is kept, because saved journals of live queries include it.
- */
+/** Returns undefined except on Linux. The trailing newline is kept, because the ids already saved on disk have it. */
 export function bootId(): string | undefined {
   return existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8") : undefined;
 }

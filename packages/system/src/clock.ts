@@ -7,6 +7,7 @@ import { performance } from "node:perf_hooks";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import type { Now, TrustedClock } from "@patina/base";
 
+/** The key under which worker threads inherit `correction`. */
 const CORRECTION = "patina-clock-correction";
 
 /** Set only in an agent's main thread. */

@@ -1,7 +1,9 @@
 /**
- * Opens streams to the seeds and other known addresses, one at a time, while this agent can reach no other member.
- * Members normally find each other by datagrams. However, the others ignore the datagrams of a process whose node id is
- * used by a later process, and can tell it so only on a stream (see `superseded-state.ts`).
+ * Dials the seeds and other known addresses, one at a time, while this agent can reach no other member.
+ *
+ * Members normally find each other by datagrams. But if this host's disk was cloned and the clone started later, the
+ * members take this process's datagrams for replays, and ignore them. They can explain that only over a connection
+ * (stream), so without these dials, this process would never learn why it is alone.
  */
 import type { Now } from "@patina/base";
 import type { Member } from "@patina/membership";

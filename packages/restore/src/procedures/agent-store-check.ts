@@ -1,7 +1,9 @@
 /**
- * Lets a running agent check that the object store belongs to its fleet, for an operator who cannot prove it. The agent
- * is asked to read the store's generation (a number that each restore increases). It checks the store's owner first, so
- * the request fails for another fleet's store.
+ * Before a command changes the backups in an object store, it must know that they are this fleet's. An operator who has
+ * only an API token cannot prove that, so a running agent checks instead.
+ *
+ * The agent is asked to read the store's generation, a number that each restore increases. The answer is not needed:
+ * the agent first checks who owns the store, so the request fails if the owner is another fleet.
  */
 import { newestGeneration, type ObjectStore } from "@patina/checkpoint";
 import { checkGeneration, type RunningAgent } from "./running-agents.js";

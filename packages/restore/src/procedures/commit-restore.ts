@@ -14,7 +14,10 @@ import { storeOpening } from "./store-opening.js";
 /** The result of the first build: the final plan, or the agents' newer state if the database must be built again. */
 type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonly RunningAgent[] };
 
-/** Builds the database, commits the restore, and returns its plan. A dry run neither asks the operator nor commits. */
+/**
+ * Builds the database, commits the restore, and returns its plan. A dry run neither asks the operator nor commits.
+ * `generation` is the cluster's next generation, a number that each restore increases.
+ */
 export async function buildAndOpen(
   restore: RestoreCluster,
   objects: ObjectStore,

@@ -1,8 +1,10 @@
 /**
- * Chooses where a restore reads the records that it must not revert: tokens, drains and the event log. Only the newest
- * generation (the period since the last restore) counts. Its running agents are read first. The store's latest
- * checkpoints are read too if they have writes that those agents lack, such as a revocation at an agent that has since
- * died. The caller merges the results.
+ * Restoring yesterday's backup (checkpoint) must not bring back a token that was revoked today. A restore therefore
+ * keeps today's tokens, drains and event log, and this file collects those records for the caller to merge.
+ *
+ * It reads the running agents first. It also reads the store's latest checkpoints if they have writes that the agents
+ * lack, such as a revocation at an agent that has since died. Each restore increases the cluster's generation number,
+ * so a source with a lower number has missed a restore, and is ignored.
  */
 import { withRestoredState } from "@patina/backup";
 import { type ObjectStore, newestGeneration, isUnreadable } from "@patina/checkpoint";
@@ -12,9 +14,9 @@ import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, tipsBeyond } fr
 import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
-/** `restored` is the path of the database that is being restored. */
+/** Returns one entry per source that was read. `restored` is the path of the database that is being restored. */
 export async function currentRecords(
-  { cluster, from, source, say }: RestoreCluster,
+  { cluster, from, source: otherFleetStore, say }: RestoreCluster,
   objects: ObjectStore,
   running: readonly RunningAgent[],
   restored: string,
@@ -29,8 +31,9 @@ export async function currentRecords(
   // The store has nothing to add if it is in an older generation than the agents, or is empty (generation 0).
   if (storeGeneration < newest || storeGeneration === 0) return replicas;
   // If the latest checkpoint is the one being restored, its records are already in the restored database.
-  if (from === "latest" && source === undefined) return [...replicas, ...recordsInDatabase(restored)];
+  if (from === "latest" && otherFleetStore === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {
+    // Skip the download unless one of the latest checkpoints ("tips") has writes beyond the agents'.
     if ((await tipsBeyond(objects, cluster, replicas)).length === 0) return replicas;
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
     replicas.push(...(await withRestoredState(latest, ({ database }) => recordsInDatabase(database))));

@@ -51,8 +51,8 @@ export async function nextGeneration(
 }
 
 /**
- * The region's generation according to the routers. They reject any lower generation, and an emptied object store no
- * longer shows how high it was.
+ * The region's generation according to the routers (global index servers), or 0 if unknown. They reject updates from
+ * any lower generation, and an emptied object store no longer shows how high the number was.
  */
 async function publishedGeneration(restore: RestoreCluster, objects: ObjectStore): Promise<number> {
   const published = await publishedRegion(restore);
@@ -72,8 +72,8 @@ async function publishedRegion({ fleet, cluster, say }: RestoreCluster): Promise
 }
 
 /**
- * Warns if the store has no checkpoint from shortly before the region's last heartbeat. The agents may have been
- * pointed at another store by hand, which leaves no move record. This is not an error, because a region may take
+ * Warns if the store has no checkpoint from shortly before the region's last heartbeat. Somebody may have pointed the
+ * agents at another store, so that `latest` in this store is stale. This is not an error, because a region may take
  * checkpoints only on request.
  */
 async function warnOfOldStore(

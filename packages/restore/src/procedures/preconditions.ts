@@ -50,6 +50,6 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
   }
   if (restore.isDryRun === true) return;
   if (restore.mode === "restore") await assertClusterIsDown(restore, running);
-  // Check the stopped agents' data directories on this host.
+  // Throws if a stopped agent on this host has a data directory that must not be replaced.
   refuseLocalData(restore, new Set(running.map(({ api }) => api)));
 }

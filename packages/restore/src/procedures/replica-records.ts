@@ -3,7 +3,7 @@
  * ("orders"), and the event log. They come from a replica, which here is a running agent or a restored checkpoint.
  *
  * Each replica also reports its "holdings": which numbered transactions (versions) it has from each writer (origin), as
- * in `{ a: "1-40" }`. `tokens.ts` needs them to tell a token that was deleted from one that has not arrived yet.
+ * in `{ a: "1-40" }`. If a replica lacks a token, they show whether the token was deleted or has not arrived yet.
  */
 import { PatinaClient } from "@patina/api/client";
 import { tipOf, type RevokedHost, revokedHostsIn } from "@patina/backup";

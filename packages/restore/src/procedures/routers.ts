@@ -1,7 +1,7 @@
 /**
- * The parts of a restore that talk to the routers. Beforehand, the command asks them whether the region is really down.
- * Afterwards, it waits until they serve the restored data, so that lookups from other regions work when the command
- * returns.
+ * The parts of a restore that talk to the routers, the servers of the global index of which regions run each app.
+ * Beforehand, the command asks them whether the region is really down. Afterwards, it waits until they serve the
+ * restored data, so that lookups from other regions work when the command returns.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -22,6 +22,7 @@ import type { RestorePlan } from "./request.js";
 
 export interface KnownRegion {
   readonly region: string;
+  /** A number that each restore of the region increases. */
   readonly generation: number;
   readonly heartbeatMs: number;
   /** `open` while the router cannot reach any agent of the region. */

@@ -1,7 +1,9 @@
 /**
- * Uploads the "opening", the database from which a cluster's agents start after an operator's restore. Usually it
- * differs only slightly from the restored checkpoint, its parent, so just a delta is uploaded. Otherwise it becomes a
- * base, which is a full checkpoint.
+ * An operator's restore downloads a backup (checkpoint), and adjusts it, for example to keep today's tokens. The result
+ * is the "opening", the database from which all agents will start. This file uploads it as a new checkpoint.
+ *
+ * If possible, only the changes from the downloaded checkpoint (`parent`) are uploaded, as a "delta". Otherwise, the
+ * whole database is uploaded, as a "base".
  */
 import { factsOfCheckpoint } from "@patina/backup";
 import { originNode } from "@patina/base";
@@ -18,8 +20,9 @@ import type { Opening } from "./opening.js";
 export async function storeOpening(objects: ObjectStore, opening: Opening): Promise<Manifest> {
   const { origin, atMs } = opening;
   const { path, image, ...levelAndParent } = tryDelta(opening) ?? asBase(opening);
+  // A checkpoint names the agent that took it. Here that is the restore, under the id (`origin`) of its own writes.
   const taker = { node: originNode(origin), origin, version: "restore" };
-  // This special generation number means that the checkpoint has no effect until a generation's record names it.
+  // With this special generation number, the checkpoint has no effect until the restore is committed.
   const facts = factsOfCheckpoint({ ...image, generation: INITIAL_CHECKPOINT_GENERATION }, taker, {
     ...levelAndParent,
     atMs,
@@ -29,7 +32,8 @@ export async function storeOpening(objects: ObjectStore, opening: Opening): Prom
 
 /** Writes a delta file, and describes it. Returns undefined if the opening needs a base. */
 function tryDelta({ database, branches, parent, isRestamped }: Opening) {
-  // Merging branches or lowering timestamps can change rows without a new version, which a delta would miss.
+  // A delta has only the transactions that the parent lacks. Rows can also change outside any such transaction, if the
+  // restore has merged several chains of checkpoints (`branches`), or lowered future timestamps (`isRestamped`).
   const mayHaveUnversionedChanges = branches.length !== 1 || isRestamped;
   if (parent === undefined || mayHaveUnversionedChanges) return undefined;
   const path = `${database}.delta`;

@@ -17,7 +17,7 @@ import { remedyForLoss } from "@patina/backup";
 import { namedStore, openFleetStore } from "./fleet-store.js";
 
 export interface StoreStatus {
-  /** The age of the newest checkpoint of the newest generation, if it was asked for and there is one. */
+  /** The age of the newest checkpoint. Undefined if there is none, or `wantsAge` was false. */
   readonly ageMs: number | undefined;
   /** The record of the latest restore, if no agent has taken a checkpoint since. */
   readonly unstarted: GenerationRecord | undefined;
@@ -36,14 +36,15 @@ export async function readStoreStatus(
   // Use this host's clock. Reading the time of a directory store requires a write, and the directory may not even exist
   // on this host.
   const nowMs = systemNow().wallMs;
+  // A cluster begins in generation 1, and each restore increases that number.
   const generation = Math.max(1, await newestGeneration(objects, cluster));
+  // Agents that start with empty disks and cannot restore their data leave the reason in the store.
   const waiting = await readWaiting(objects, cluster, { generation, nowMs });
   let checkpoints = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
   // A new generation has no checkpoints of its own until its agents have started, so fall back to all checkpoints.
   const isGenerationEmpty = wantsAge && checkpoints.length === 0;
   if (isGenerationEmpty) checkpoints = await listCheckpoints(objects, cluster);
   const newest = newestAt(checkpoints, nowMs);
-  // A cluster begins in generation 1, and each restore opens a later one.
   const isUnstarted = isGenerationEmpty && generation > 1;
   return {
     unstarted: isUnstarted ? await latestGeneration(objects, cluster) : undefined,

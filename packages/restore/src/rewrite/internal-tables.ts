@@ -1,7 +1,10 @@
 /**
- * Reads two of Patina's internal tables from a running agent, so that an undo or a replay knows which rows to leave
- * alone. `_patina_moves` has a JSON note for each machine that moved between regions. `_patina_registrars` lists the
- * registrars, the processes that keep a worker's rows up to date.
+ * `patina region undo` and `patina salvage replay` write old rows back to a running region, but must leave some
+ * machines (app instances) alone. This file reads the two internal tables that identify those machines:
+ *
+ * - `_patina_moves` has a JSON note for each machine that moved between regions. Writing its old row back could list
+ *   the machine in two regions.
+ * - `_patina_registrars` lists the `patina register` processes, which keep their machines' rows up to date themselves.
  */
 import { type PatinaClient } from "@patina/api/client";
 import { rowsTable, type TableSchema } from "@patina/database";

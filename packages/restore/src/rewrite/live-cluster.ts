@@ -12,6 +12,7 @@ import { parseSchema, type Schema } from "@patina/database";
 
 export interface LiveCluster {
   readonly name: string;
+  /** A number that each restore increases. Agents with a lower number have missed a restore, and are ignored. */
   readonly generation: number;
   readonly schema: Schema;
   /**
@@ -66,7 +67,7 @@ async function ask({ api }: FleetAgent): Promise<RespondingAgent[]> {
   const client = new PatinaClient(api);
   try {
     const digest = await client.call(API.getDigest);
-    const { worker } = await client.call(API.listHandoffs);
+    const { worker } = await client.call(API.listHandoffs); // Called only because its response names the worker.
     return [{ ...digest, client, worker }];
   } catch (thrown) {
     if (isUnreachable(thrown) || (thrown instanceof AppError && thrown.code === "not-ready")) return [];

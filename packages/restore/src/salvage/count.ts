@@ -21,6 +21,7 @@ export async function countSalvage(sources: readonly Source[], filter: RowFilter
   try {
     const add = db.prepare("INSERT OR IGNORE INTO rows VALUES (?, ?, ?, ?, ?)");
     await forEachSelectedRow(sources, filter, ({ origin, version, table, values, deleted, at }) => {
+      // `origin` and `version` name the writer and its transaction, so one write has the same id in every file.
       add.run(JSON.stringify([origin, version, table, values]), table, originNode(origin), deleted ? 1 : 0, at);
     });
     const sql = `SELECT tbl AS "table", node, count(*) AS rows, sum(deleted) AS deleted FROM rows GROUP BY 1, 2 ORDER BY min(at)`;

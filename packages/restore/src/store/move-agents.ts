@@ -1,5 +1,6 @@
 /**
- * Makes the requests that `patina fleet move-store` sends to agents. Each running agent goes through three steps:
+ * `patina fleet move-store` moves a running fleet's backups (checkpoints) to another object store. This file makes the
+ * command's requests to the agents, each of which goes through three steps:
  *
  *   check    it writes a test object (a "probe") to the new store, before the move is committed
  *   pause    it stops taking checkpoints, while the last ones are copied

@@ -47,7 +47,7 @@ export async function refuseForeign(
 
 /** Detects two URLs for the same empty store, by writing an object through one and looking for it through the other. */
 export async function refuseSameStore(oldStore: ObjectStore, newStore: ObjectStore): Promise<void> {
-  // If one store with checkpoints had both URLs, `whyDestinationUnusable` would already have rejected it as in use.
+  // The caller has already checked that the new store is not in use, so it cannot be an old store with checkpoints.
   if (await hasCheckpoints(oldStore)) return;
   const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;
   await newStore.putIfAbsent(key, Buffer.from('{"fmt":1}'));

@@ -41,8 +41,8 @@ export function whyDestinationUnusable(
 }
 
 /**
- * Rejects the move if an agent might keep using the old store unnoticed. Hosts that are known to be down are no
- * obstacle, because they find the move record when they start.
+ * Rejects the move if an agent might keep using the old store unnoticed. The `silent` hosts did not respond. Those that
+ * are known to be down are no obstacle, because they find the move record when they start.
  */
 export function whyNotReady({ running, silent }: Survey, isForced: boolean): AppError | undefined {
   // The releases that cannot switch stores are also those that do not report their checkpoint encryption keys.

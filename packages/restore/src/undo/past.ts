@@ -12,7 +12,8 @@ import { type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 
 export interface Past {
   /**
-   * The checkpoint's manifest. If several branches of checkpoints were merged, it is that of the most complete branch.
+   * The checkpoint's manifest. If both sides of a network partition took checkpoints, their rows are merged, and this
+   * is the manifest of the most complete side.
    */
   readonly manifest: Manifest;
   readonly schema: Schema;

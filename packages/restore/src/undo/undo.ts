@@ -40,7 +40,7 @@ export interface Undone extends Difference {
 /** Runs the undo, and reports what it has changed. If it throws, no row has been written. */
 export async function undoRegion(undo: Undo): Promise<Undone> {
   const { fleet, region, to, untilMs, mayWrite, say } = undo;
-  // Throws unless this is a region. The global tier's rows are derived, so they cannot be undone.
+  // Called only because it throws unless this is a region. The global tier's derived rows cannot be undone.
   agentsOf(fleet, region);
   const cluster = await openLiveCluster(fleet, region);
   const objects = withManifestCache(await openFleetStore(fleet, region), region);
@@ -103,7 +103,7 @@ function writesToKeepBefore(to: string, { id, generation, hlc }: Manifest, clust
   if (to === id || to === "latest") return undefined;
   const upTo = endOfMs(Date.parse(to) - 1);
   const wasRestoredSince = generation !== cluster.generation;
-  if (!wasRestoredSince) return { after: 0n, upTo };
+  if (!wasRestoredSince) return { after: 0n, upTo }; // Normally, keep every row that is dated before 10:00.
   // After a restore, an old timestamp does not show that a row is unchanged: a rollback at 10:15 may have reset the row
   // to its version of 09:00. The undo must revert that too, so it keeps only the rows dated between the checkpoint's
   // highest timestamp (`hlc`, 09:58) and 10:00.

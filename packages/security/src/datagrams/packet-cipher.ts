@@ -1,5 +1,5 @@
 /**
- * The cryptography of membership datagrams, for `Sealer`. A packet is a clear header, the content encrypted with
+ * Encrypts and decrypts the datagrams of membership gossip. A packet is a clear header, the content encrypted with
  * AES-256-GCM, and a tag that authenticates both.
  *
  * Each sender has its own key for each start of its process (_boot_), derived from the cluster's key by HKDF-SHA256

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes the header of a sealed (encrypted) membership datagram, for `sealer.ts`. The format is:
+ * Encodes and decodes the header of the sealed (encrypted) UDP datagrams that carry membership gossip. The format is:
  *
  *   magic u8 · version u8 · key epoch u32 · cluster tag u32 · node 16 bytes · boot u64 · counter u64     (42 bytes, clear)
  *   ciphertext · tag 16 bytes                                               (AES-256-GCM, with the header as its AAD)
@@ -21,6 +21,7 @@ export const PACKET_BYTES_MAX = 1200;
 export interface PacketHeader {
   /** The number of the cluster key in the keyring. */
   readonly epoch: number;
+  /** A hash that identifies the cluster, so that another cluster's datagrams are rejected without decrypting them. */
   readonly clusterTag: number;
   readonly node: NodeId;
   /** Identifies the current start of the sender's process. */

@@ -1,14 +1,16 @@
 /**
- * The state that `Sealer` keeps for each node that has sent it encrypted datagrams: the node's latest process start
- * (boot), its replay window and its derived keys. Only authentic datagrams add a sender, so forged ones cannot fill the
- * table. If it is full, the sender that has been silent for longest is forgotten.
+ * Remembers each node that has sent encrypted gossip datagrams, so that replays can be rejected, and keys need not be
+ * derived for every datagram. Only authentic datagrams add a sender, so forged ones cannot fill the table. If the table
+ * is full, the sender that has been silent for longest is forgotten.
  */
 import type { KeyObject } from "node:crypto";
 import type { NodeId } from "@patina/base";
 import { ReplayWindow } from "./replay-window.js";
 
 export interface Sender {
+  /** Identifies the latest start of the sender's process. */
   readonly boot: number;
+  /** The datagram counters that have been seen from that process. */
   readonly window: ReplayWindow;
   /**
    * A cache of the sender's derived keys, by the number (epoch) of the cluster key. It is no larger than the keyring.

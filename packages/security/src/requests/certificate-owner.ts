@@ -17,7 +17,7 @@ export interface CertificateOwner {
   readonly cluster: string;
   /** A member's node id. Undefined for a client. */
   readonly node: NodeId | undefined;
-  /** The id by which this credential can be revoked. See `credential-ids.ts`. */
+  /** The id by which this credential can be revoked: `host:CLUSTER/NODE` or `certificate:SERIAL`. */
   readonly id: string;
   /** The fingerprint of the certificate authority (CA) that signed the certificate. */
   readonly authority: string;
@@ -41,7 +41,8 @@ export function verifyCertificate(
   if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
   const issuer = authoritiesOf(cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));
   if (issuer === undefined) return { refused: `its certificate is not signed by a known CA of ${cluster}` };
-  // The key of the signers' CA is stored on the workers that enrol hosts, so it must grant no more than a worker has.
+  // Signers are workers that issue certificates to new hosts, from a second CA whose key they store. A compromised
+  // signer must not be able to make itself an operator, so that CA is valid only for workers' certificates.
   if (isSignersAuthority(issuer) && member?.role !== "regional")
     return { refused: "its certificate is signed by the signers' CA, which is valid only for workers" };
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);

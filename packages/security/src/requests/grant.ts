@@ -64,7 +64,10 @@ function signedText({ id, hash, expiresMs }: GrantedToken, at: number): Buffer {
   return Buffer.from(JSON.stringify(["patina-grant", id, hash, Math.floor(expiresMs), at]));
 }
 
-/** What an operator signs to change the expiry of a token or join token. The fixed `hash` cannot match a real token. */
+// Operators sign two other statements in the same format. Each has a text in `hash` that no real token's hash can
+// equal, so its signature cannot pass for a token's approval.
+
+/** What an operator signs to change the expiry of a token or join token. */
 export function extensionOf(id: string, expiresMs: number): GrantedToken {
   return { id, hash: "extension", expiresMs };
 }

@@ -1,7 +1,7 @@
 /**
- * Builds the context through which optional features, such as DNS, the Consul API and the dashboard, use a router. It
- * gives them the router's map of apps to regions (`rib`), its cache of subscribed apps (`view`), and a way to send
- * requests to the regions' agents. Features depend only on this context, and not on the router's own classes.
+ * Builds the context through which optional features, such as DNS, the Consul API and the dashboard, use a router (the
+ * server that indexes which regions run each app). Features depend only on this context, and not on the router's own
+ * classes.
  */
 import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
@@ -16,10 +16,15 @@ import { regionRequests } from "./regions/region-requests.js";
 interface Parts {
   readonly daemon: Daemon;
   readonly routes: Hono;
+  /** The index in memory: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
   readonly rib: Rib;
+  /** Holds the switches with which an operator turns features off. */
   readonly files: RibFiles;
+  /** Knows whether the index has finished loading into memory. */
   readonly reloads: Reloads;
+  /** Knows which regions may publish to the index. */
   readonly borders: PublisherAuth;
+  /** Has the connections to the regions (`router.links`), and the cache of their apps' instances (`router.view`). */
   readonly routerDriver: RouterDriver;
 }
 
@@ -44,7 +49,7 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
       rules: config.endpointRules,
       keepMs: config.silentKeepMs,
       regions,
-      // The map can rule a region out only once it is loaded and knows that region.
+      // The index can rule a region out only once it is loaded and knows that region.
       mayHave: (region, app) =>
         !reloads.isLoaded || !rib.regions.has(region) || rib.fib.lookup(app).some((route) => route.region === region),
       onRegion: (listener) => router.links.onRegion(listener),

@@ -13,10 +13,11 @@ await runProgram({
   argv: process.argv.slice(2),
   start: async (configPath, onFatal) => {
     const loaded = loadConfig(configPath, process.env, globalConfigSchema);
+    // By default, the API trusts the CAs of all regions that may publish to the index (`borders.authorities`).
     const { authorities = loaded.borders.authorities } = loaded.api;
-    // By default, the API trusts the CAs of all regions that may publish.
     const config = { ...loaded, api: { ...loaded.api, authorities } };
     const schemaSql = readSchema(SCHEMA_FILES);
+    // `derivedTables` keeps clients from writing to the index with SQL.
     const tier = { role: "global", schemaSql, derivedTables: INDEX_TABLES } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });

@@ -17,10 +17,10 @@ export function recordOwnName(daemon: Daemon): Stop {
   const record = async (): Promise<void> => {
     if (!isDue || config.worker === undefined || !daemon.hasSynced) return;
     isDue = false;
-    const others = database.workers.nodesNamed(config.worker).filter((node) => node !== nodeId);
+    const namesakes = database.workers.nodesNamed(config.worker).filter((node) => node !== nodeId);
     const rows = [
-      ...database.workers.naming(nodeId, config.worker),
-      ...others.map((node) => ({ table: WORKERS_TABLE_NAME, values: { node }, deleted: true })),
+      ...database.workers.naming(nodeId, config.worker), // Empty if the name is already recorded.
+      ...namesakes.map((node) => ({ table: WORKERS_TABLE_NAME, values: { node }, deleted: true })),
     ];
     if (rows.length === 0) return;
     const outcome = await daemon.write({ kind: "rows", rows });

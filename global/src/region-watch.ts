@@ -39,6 +39,7 @@ export function watchRegions(daemon: Daemon, { rib, borders, metrics, routerDriv
   watchLost(daemon, lostRegions);
   logContacts(daemon.log, router.links);
   recordRegionOutages(daemon, router.links, lostRegions);
+  // The next introduction is due when a heartbeat becomes overdue, so plan it anew when the CAs or heartbeats change.
   const planIntroductions = introduceRouters(daemon, expectedRegions);
   borders.onRead(planIntroductions);
   rib.followRegions(planIntroductions);

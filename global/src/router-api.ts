@@ -48,7 +48,7 @@ export function buildApi(components: Components, { routerDriver, watches }: Look
 
 function webSocketRoutes(watches: Watches, { router }: RouterDriver) {
   return new Map([
-    ["/v1/watch", watchSocket(watches)],
-    [LINK_PATH, linkSocket(router.feed)],
+    ["/v1/watch", watchSocket(watches)], // Clients subscribe to apps here.
+    [LINK_PATH, linkSocket(router.feed)], // Regional agents subscribe to other regions' apps here.
   ]);
 }

@@ -1,4 +1,7 @@
-/** Lists the components of a running router. `global-tier.ts` creates them, and `router-api.ts` serves them. */
+/**
+ * Lists the components of a running router. Regions publish their apps to the router's index. When a client looks up an
+ * app, the router finds the app's regions in that index, and fetches the instances from those regions.
+ */
 import type { Daemon } from "@patina/daemon";
 import type { Feature, Rib } from "@patina/placement";
 import type { RouterMetrics } from "@patina/telemetry";
@@ -12,7 +15,7 @@ import type { RepairRequests } from "./regions/repair-requests.js";
 export interface IndexComponents {
   /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
   readonly memoryIndex: Rib;
-  /** The saved quarantine, and the "switches" with which an operator turns off features or parts of the index. */
+  /** Stores the invalid rows, and the "switches" with which an operator turns off features or parts of the index. */
   readonly files: RibFiles;
   /** Fills `memoryIndex` from the database. */
   readonly reloads: Reloads;

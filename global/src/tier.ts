@@ -1,6 +1,6 @@
 /**
- * Constants of the global tier. Its schema has two tables: the index of which regions run each app, and one heartbeat
- * row per region. The limits apply when a region's publisher reads its index rows back in order to audit them.
+ * Constants of the routers, the servers that index which regions run each app. Their schema has two tables: that index,
+ * and one heartbeat row per region.
  */
 
 /** The schema files, in loading order. They are located relative to the compiled program. */
@@ -8,6 +8,7 @@ export const SCHEMA_FILES: readonly URL[] = ["010-placements.sql", "020-regions.
   (name) => new URL(`../schema/${name}`, import.meta.url),
 );
 
+/** Limits for a region that reads its index rows back to check them, either all rows or some hash buckets ("parts"). */
 export const INDEX = {
   /** The most rows in a page of a region's full index. It is small enough not to delay lookups. */
   rowsPerPageMax: 2000,

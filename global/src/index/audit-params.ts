@@ -1,13 +1,13 @@
 /**
- * Parses the query parameters with which a region's publisher reads its rows of the global index. The rows are divided
- * into "parts" by a hash of the app's name. For example, `?count=8&wanted=0.5&after=row:120` asks for parts 0 and 5 of
- * 8, continuing after rowid 120. A "withdrawn" row is the tombstone of an app that has left the region. Every function
+ * A region regularly checks that the routers' index lists its apps correctly. Its rows are hashed by app name into
+ * buckets ("parts"), and it reads back only the parts whose checksums differ. This file parses those requests. For
+ * example, `?count=8&wanted=0.5&after=row:120` asks for parts 0 and 5 of 8, continuing after rowid 120. Every function
  * throws `bad-request` for an invalid value.
  */
 import { amongParts, AppError, INDEX_PARTS_MAX, isPartCount, partOf } from "@patina/base";
 import type { Context } from "hono";
 
-/** The cursor of a page of parts. Withdrawn rows are paged by app name, and live rows by SQLite rowid. */
+/** A page resumes after the tombstone of an app that has left (`withdrawn:web`), or after a live row (`row:120`). */
 const CURSOR = /^(?:withdrawn:(?<app>.*)|row:(?<row>-?\d{1,18}))$/s;
 
 export function parsePartCount(c: Context): number {

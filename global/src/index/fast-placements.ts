@@ -1,12 +1,12 @@
 /**
- * Reads a page of the global index quickly, for `IndexRows`, while a router loads its millions of rows. Passing each
- * value from SQLite to JavaScript takes twice as long as finding its row, so SQLite joins the whole page into one
- * string. With `|` for the separator, two rows look like this:
+ * A starting router loads the global index, which has a row for each app in each region, and may have millions. This
+ * file reads one page of it quickly. Passing each value from SQLite to JavaScript takes twice as long as finding its
+ * row, so SQLite joins the whole page into one string. With `|` for the separator, two rows look like this:
  *
- *   blog|iad|serving|1|7301|2|shop|fra|standby|1|7355|2
+ *   web|fra|standby|1|7355|2|web|iad|serving|1|7301|2
  *
- * The fields are the app, the region, the class, the timestamp (`epoch` and `hlc`), and the number of the writer
- * (`origin`).
+ * The fields are the app, the region, the app's class there, the timestamp (`epoch` and `hlc`), and a short number that
+ * stands for the id of the database that wrote the row (`origin`).
  */
 import type { SqlValue } from "@patina/base";
 import type { StoredPlacement } from "@patina/placement";
@@ -20,8 +20,9 @@ const DIGITS = /^\d+$/;
  * Selects the number of intact rows, and the joined fields of all rows. The rows come in key order, since the key's
  * index is used for the range.
  *
- * The filter tests types, because SQLite sorts numbers before text, and text before blobs: `region < x''` is false for
- * a blob, and `< 1e19` is false for text. With such a damaged row, the count does not match the string.
+ * Joining turns every value into text, which would hide a damaged value of the wrong type. The filter therefore leaves
+ * such rows out of the count, which then does not match the string. It relies on SQLite sorting numbers before text,
+ * and text before blobs: `region < x''` is false for a blob, and `< 1e19` is false for text.
  */
 const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 1e19 AND _patina_hlc < 1e19),
   group_concat(concat_ws('${SEPARATOR}', app, region, class, _patina_epoch, _patina_hlc, _patina_origin), '${SEPARATOR}')

@@ -23,12 +23,12 @@ export class Journal implements ApplyJournal {
   }
 
   /**
-   * Runs `take` with the rows' names on record. If it throws, the process is about to exit, so the names are
+   * Runs `applyRows` with the rows' names on record. If it throws, the process is about to exit, so the names are
    * deliberately left in the file.
    */
-  during(rows: readonly string[], take: () => void): void {
+  during(rows: readonly string[], applyRows: () => void): void {
     this.#attempt((file) => writeSync(file, `${JSON.stringify(rows)}\n`));
-    take();
+    applyRows();
     this.#attempt(ftruncateSync);
   }
 
@@ -41,7 +41,7 @@ export class Journal implements ApplyJournal {
     try {
       work((this.#file ??= openSync(this.#path, "a+")));
     } catch {
-      // The agent already reports an unwritable disk as a finding.
+      // The agent already reports an unwritable disk as a health warning.
     }
   }
 }

@@ -11,12 +11,15 @@ import type { Reloads } from "./reloads.js";
 import type { RibFiles } from "./rib-files.js";
 
 export interface MapParts {
+  /** The map and its quarantine. */
   readonly rib: Rib;
+  /** Rebuilds the map from the database, which validates every row again. */
   readonly reloads: Reloads;
+  /** Keeps the quarantine and the switches on disk. */
   readonly files: RibFiles;
 }
 
-export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, events: EventsPort): void {
+export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, auditLog: EventsPort): void {
   serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(toDocument) }));
   serve(app, API.retryMapQuarantine, async () => {
     const before = rib.quarantine.size;
@@ -31,11 +34,12 @@ export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, event
   serve(app, API.setSwitches, async (c) => {
     await files.switch(await bodyOf(c, API.setSwitches));
     const off = Object.values(files.switches).flat().join(", ");
-    await events.done(leaseOf(c), { action: "switch", subject: off === "" ? "everything on" : `off: ${off}` });
+    await auditLog.done(leaseOf(c), { action: "switch", subject: off === "" ? "everything on" : `off: ${off}` });
     return files.switches;
   });
 }
 
+/** Converts a quarantined row for the API. `lastGood` is the row's last valid value, which lookups keep using. */
 export function toDocument(
   row: ReturnType<Rib["quarantine"]["list"]>[number],
 ): Answer<typeof API.listMapQuarantine>["rows"][number] {

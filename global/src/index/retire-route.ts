@@ -18,8 +18,8 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     const index = new IndexRows(daemon.database);
     const [heartbeat] = index.regions(region);
     if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
-    // `borders.regions` lists the regions that the router still expects. In a plaintext fleet, any other region may
-    // publish too, so there only missing heartbeats show that it has stopped.
+    // `borders` authenticates the regions. With TLS, a region can publish only while the router has its CA, and is then
+    // in `borders.regions`. Without TLS, any region may publish, so its heartbeats must also have stopped.
     const hasRecentHeartbeat = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
     if (borders.regions.includes(region) || (borders.mayPublish(region) && hasRecentHeartbeat)) {
       throw new AppError("bad-request", `region ${region} may still publish`, {
@@ -42,6 +42,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
       await writeRows(daemon, [removal("regions", { region }, heartbeat)]);
       return apps;
     };
+    // Run the removal, and record it in the audit log under the caller's name.
     const operation = { action: "retire", subject: `region ${region}` };
     return { region, apps: await daemon.events.during(leaseOf(c), operation, removeAll, (apps) => `${apps} apps`) };
   });

@@ -1,7 +1,7 @@
 /**
- * The route with which a region and a router exchange their lists of revoked hosts. The region's publisher sends the
- * hosts that its region has revoked, and gets those of the global tier in return. Each tier can then reject the other
- * tier's revoked hosts.
+ * When an operator revokes a host of the region `iad`, the routers (the global index servers) must reject that host
+ * too, and `iad` must likewise reject a revoked router. The two clusters share no database, so they swap their lists
+ * through this route: an agent of `iad` sends its region's revoked hosts, and gets the revoked routers in return.
  */
 import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";

@@ -74,8 +74,8 @@ export class RibFiles {
 
   #reloadSwitches(): void {
     const changedSwitches = this.#readSwitches();
-    // The promise is deliberately left unhandled: an error here comes from applying a row, and must make the process
-    // exit.
+    // New switches make a listener rebuild the map. If a row makes that fail, the process must exit while the journal
+    // still names the row, so the rejection is deliberately left unhandled.
     if (changedSwitches !== undefined) void this.#applySwitches(changedSwitches);
   }
 

@@ -1,7 +1,7 @@
 /**
- * A template for a cached `/placement` response. While an app is unchanged, only the `ageMs` of each region differs
- * from one response to the next. The JSON text is therefore split at those values once, and each request just joins the
- * pieces with the current ages, instead of serialising all machines again.
+ * A template for a cached `/placement` response, which lists an app's instances by region. Each region has an `ageMs`,
+ * the age of its data. While the app is unchanged, only those ages differ from one response to the next. The JSON text
+ * is therefore split at the ages once, and each request just joins the pieces with the current ages.
  */
 import { assert } from "@patina/base";
 import type { Placement } from "@patina/placement";

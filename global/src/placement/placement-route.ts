@@ -1,8 +1,12 @@
 /**
- * Serves `GET /v1/apps/:app/placement` on a router, which returns an app's regions and machines. The JSON text of a
- * complete response is cached by URL, and later requests for that URL take a fast path (the "direct route") that
- * bypasses the HTTP framework. A request with `max_age` gets the cached text with updated ages, until the app changes.
- * Without `max_age`, the regions are asked every time, and the text is rebuilt only if their responses differ.
+ * Serves `GET /v1/apps/:app/placement` on a router, which fetches an app's instances from the regions that run it.
+ *
+ * The JSON text of a complete response is cached by URL, and later requests for that URL take a fast path (the "direct
+ * route") that bypasses the HTTP framework. There are two kinds of cache entry:
+ *
+ * - With `?max_age=`, the client accepts older data, so the regions are not asked. The response states the age of each
+ *   region's data, and only those numbers are filled in anew.
+ * - Without it, the regions are asked every time, and the text is reused if they report no change.
  */
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
@@ -23,7 +27,7 @@ const REVALIDATED_SIZE_FACTOR = 3;
 
 /** A cached response that is served without asking the regions. */
 interface MaxAgeEntry {
-  /** The regions' present ages, or undefined once the entry is outdated or too old. */
+  /** Returns the age of each region's data, or undefined once the app has changed or the data is too old. */
   readonly agesAt: CachedPlacement["agesAt"];
   readonly text: AgedText;
 }
@@ -39,7 +43,7 @@ type Send = (answer: DirectAnswer) => void;
 
 /**
  * Adds the normal route, and returns the direct route. When the direct route asks the regions, it reports the request's
- * duration to `onAnswered`.
+ * duration to `onAnswered`. `routerDriver` does the lookups, and counts their results in the metrics.
  */
 export function addPlacementRoute(
   app: Hono,

@@ -1,7 +1,10 @@
 /**
- * Runs the logic with which a router resolves apps (`Router` from `@patina/view`) on the real clock and real sockets.
- * It records the results in the metrics. When a region says that it does not have an app which the index lists there (a
- * "correction"), it also reports the wrong row, so that the region's publisher can repair the index.
+ * To look up the app `web`, a router finds its regions in the global index, and asks those regions for its instances.
+ * The result is a `Placement`. `Router` has that logic but does no I/O, so this class gives it the real clock and real
+ * sockets, and records the results in the metrics.
+ *
+ * If the index lists `web` in `iad`, but `iad` says that it has no such app, the lookup also yields a "correction".
+ * This class passes that to `onWrongRow`, so that `iad` can be asked to repair the index.
  */
 import { connectToRegions, systemClock } from "@patina/view-io";
 import type { Correction, Placement, ResolveOptions, RouterConfig, Switches } from "@patina/placement";
@@ -18,10 +21,13 @@ import type { WrongRow } from "../regions/repair-requests.js";
 
 export interface RouterDriverOptions {
   readonly config: RouterConfig;
+  /** Returns the in-memory index. */
   readonly map: () => RouterMap;
+  /** Returns what an operator has turned off at this router. */
   readonly switches: () => Switches;
   readonly metrics: RouterMetrics;
   readonly onWrongRow: (wrongRow: WrongRow) => void;
+  /** Called whenever an app's state arrives from a region. */
   readonly onUpdate: () => void;
 }
 
@@ -40,7 +46,7 @@ export class RouterDriver {
       viewConfig: defaultViewConfig,
       connect: connectToRegions,
       onAsked: (outcome, tookMs) => options.metrics.onAsk(outcome, tookMs / 1000),
-      onCorrection: (correction) => this.#correct(correction),
+      onCorrection: (correction) => this.#reportWrongRow(correction),
     });
   }
 
@@ -49,13 +55,10 @@ export class RouterDriver {
     return new Promise((resolve) => this.ask(app, options, resolve));
   }
 
-  /**
-   * The callback form of `resolve`. If nothing has changed since `earlier`, `done` receives that same object. See
-   * `Resolver.resolve`.
-   */
+  /** The callback form of `resolve`. If the result equals an `earlier` result, `done` receives that same object. */
   ask(app: string, options: ResolveOptions, done: (placement: Placement) => void, earlier?: Placement): void {
     const report = ({ placement, corrections }: Resolved): void => {
-      for (const correction of corrections) this.#correct(correction);
+      for (const correction of corrections) this.#reportWrongRow(correction);
       this.count(placement.result);
       done(placement);
     };
@@ -75,7 +78,7 @@ export class RouterDriver {
     return { rttMs: link?.rttMs ?? null, circuit: link?.failure === undefined ? "closed" : "open" };
   }
 
-  #correct({ region, app, generation }: Correction): void {
+  #reportWrongRow({ region, app, generation }: Correction): void {
     this.#options.metrics.onCorrection();
     this.#options.onWrongRow({ region, app, reason: `generation ${generation} of the region denies it` });
   }

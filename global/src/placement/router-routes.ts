@@ -38,7 +38,7 @@ export function addRouterRoutes(routes: Hono, parts: RouterParts): DirectRoute {
   const tryServeEndpoints = addEndpointsRoute(routes, {
     view: cachedApps,
     rules: routerDriver.config.endpointRules,
-    seed: daemon.nodeId,
+    seed: daemon.nodeId, // Keeps routers from all choosing the same instances as the nearest.
     onAnswered: countInMetrics,
   });
   const tryServePlacement = addPlacementRoute(routes, routerDriver, daemon.metrics.onAnswered);

@@ -18,7 +18,9 @@ import { stream } from "hono/streaming";
 import { scatter, type Target } from "./scatter.js";
 
 export interface QueryParts {
+  /** The router's in-memory index, which lists the regions. */
   readonly rib: Pick<Rib, "regions">;
+  /** `links` has the connections to the regions, and `source` knows which regions run an app. */
   readonly router: Pick<Router, "links" | "source">;
   readonly isOff: () => boolean;
 }
@@ -60,6 +62,7 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
         await out.write(`${JSON.stringify(event)}\n`);
       };
       try {
+        // `scatter` queries the regions in parallel. It returns an `error` only if the SQL has failed in all of them.
         const { error, answered, missing } = await scatter({
           targets,
           statement,
@@ -87,7 +90,7 @@ function targetsOf({ rib, router }: QueryParts, scope: string): Target[] {
     throw new AppError("region-unknown", `no region ${name} is known`, { hint: "GET /v1/regions lists them." });
   }
   if (kind === "app" && name !== undefined) {
-    // Include the app's regions that a lookup would skip (`unasked`).
+    // `plan` splits the app's regions into those that a lookup would ask, and those it would skip. A query needs both.
     const { asks, unasked } = router.source.plan(name, {});
     const regions = [...asks, ...unasked.map(({ ask }) => ask)].map(({ region }) => region);
     if (regions.length > 0) return regions.map(toTarget);

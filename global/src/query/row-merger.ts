@@ -1,7 +1,7 @@
 /**
- * Merges several regions' responses to one SQL query into a single stream, for `scatter`. Each response is a series of
- * JSON events. The merger adds the region as the first column, and numbers the rows anew: `{"row":[1,["shop"]]}` from
- * `fra` may become `{"row":[7,["fra","shop"]]}`.
+ * When a client runs one SQL query in several regions, each region responds with a stream of JSON events. This file
+ * merges those streams into one. It adds the region as the first column, and numbers the rows anew:
+ * `{"row":[1,["web"]]}` from `fra` may become `{"row":[7,["fra","web"]]}`.
  */
 import { AppError, messageOf } from "@patina/base";
 import { errorOf } from "@patina/api";

@@ -1,7 +1,7 @@
 /**
- * Reports the regions that this router has lost contact with. Every router logs when a region is lost, is returning, or
- * is live again. The live router with the lowest node id also passes the lost regions to `recordOutages`, so that each
- * outage is recorded once.
+ * When a router can no longer query a region, it counts the region as "lost", and sends its traffic elsewhere. Once the
+ * region responds again, it is "returning" for a minute, and then live. Every router logs these changes. One router,
+ * the coordinator, also stores each outage in the routers' replicated database, so that it is recorded only once.
  */
 import { coordinatorOf } from "@patina/base";
 import { type Daemon, recordOutages } from "@patina/daemon";
@@ -14,7 +14,7 @@ const CONTACT_LINES = {
 };
 
 /**
- * Logs each change of a region's state. A short loss raises no finding but diverts traffic for over a minute, so
+ * Logs each change of a region's state. A short loss raises no health warning but diverts traffic for over a minute, so
  * operators need the log to explain it.
  */
 export function logContacts(log: Daemon["log"], links: RegionLinks): void {

@@ -1,7 +1,7 @@
 /**
  * Lets a router send an HTTP request to a region without choosing an agent, for example for `patina apps explain` or
- * the dashboard. The router's link (its standing connection to the region) knows which agents are responding. It picks
- * one, and tries others if that agent fails or `isWhole` finds its response incomplete.
+ * the dashboard. The router's link (its standing connection to the region) knows which agents are responding, and one
+ * of those is tried first. Others follow if it fails, or if the caller's test `isWhole` finds the response incomplete.
  */
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";

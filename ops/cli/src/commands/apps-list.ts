@@ -67,6 +67,7 @@ function countMatching({ down, degraded, emptied }: Page["hurt"], health: string
   return health === "down" ? down.count : down.count + degraded.count;
 }
 
+/** `uncounted` lists the regions with incomplete health totals, and `unchecked` those not searched for emptied apps. */
 function warnIfIncomplete({ hurt: { uncounted, emptied } }: Page, health: string | undefined): void {
   if (uncounted.length > 0)
     note(`${pc.yellow("warning")} Not all apps in ${uncounted.join(", ")} are counted, so more may be unhealthy.`);
@@ -75,6 +76,7 @@ function warnIfIncomplete({ hurt: { uncounted, emptied } }: Page, health: string
   if (unchecked !== undefined) note(`${pc.yellow("warning")} ${unchecked}.`);
 }
 
+/** `emptied` is set if the app has recently lost its last endpoint, and describes that change. */
 function rowOf({ app, regions, health, emptied }: Page["apps"][number]): string[] {
   const places = regions.map(({ region, class: cls }) => (cls === "serving" ? region : `${region} (${cls})`));
   if (emptied !== undefined)

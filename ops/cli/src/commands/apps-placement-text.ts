@@ -37,6 +37,7 @@ function regionRow(placed: PlacedRegion): unknown[] {
 
 function machineRows(placed: PlacedRegion): unknown[][] {
   const { region, instances } = placed;
+  // These machines get no traffic because their host's latest changes may be missing, and others can replace them.
   const unconfirmed = demotedRows(placed, defaultEndpointRules);
   const rows = instances.slice(0, INSTANCES_SHOWN).map((row) => {
     const noTrafficReason = unconfirmed.has(row) ? "unconfirmed" : reasonFor(placed, row);

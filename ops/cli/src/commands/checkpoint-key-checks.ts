@@ -1,7 +1,9 @@
 /**
- * Checks that a signed or encrypted checkpoint store stays readable. Before `patina checkpoint rotate-key --retire`
- * deletes the old keys, every agent must have the new key. `patina checkpoint verify` also counts the key records,
- * which are the redundant copies of the store's own key that are kept in the store.
+ * A checkpoint (backup) store can be signed or encrypted, and is then unusable without its key. Two checks guard
+ * against losing access:
+ *
+ * - Before `patina checkpoint rotate-key --retire` deletes the old keys, every agent must have the new key.
+ * - The store holds several encrypted copies of its own key ("key records"). `patina checkpoint verify` counts them.
  */
 import { AppError, asAppError } from "@patina/base";
 import { KEY_COPIES, keyCopiesIn, type KeyRing, openKeyRecords, readKeyRing } from "@patina/checkpoint";
@@ -22,6 +24,7 @@ export async function fleetToCheck(options: CommonOptions & { force?: boolean })
   });
 }
 
+/** Throws if a host lacks the new key, which is the first of `keys`, or cannot be asked which keys it has. */
 export async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined)
     return note("No fleet was specified, so the command did not check whether agents still need an old key.");
@@ -50,7 +53,7 @@ export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): 
   for (const [url, keyFile] of new Map(located.map((it) => [it.store, it.keyFile]))) {
     if (keyFile === undefined) continue;
     const { intactAtMs, damaged, newest } = await keyCopiesIn(openKeyRecords(url), await readKeyRing(keyFile));
-    // `newest` is the highest record number, so 0 means that the store has no key records yet.
+    // `newest` is the highest record number, or 0 if there are none yet. `intactAtMs` has one entry per intact record.
     if (newest === 0 || intactAtMs.length === KEY_COPIES) continue;
     const which = damaged.length === 0 ? "" : ` (damaged: ${damaged.join(", ")})`;
     note(

@@ -31,8 +31,8 @@ export async function rotationTarget(
 }
 
 /**
- * Finds the fleet that uses the key file. A failure to find it is ignored, because adding a key works without a fleet.
- * `--retire` reports that failure later.
+ * Finds the fleet that uses the key file. The result is certain if the file is in that fleet's directory. Otherwise the
+ * user's selected fleet is a guess. A failure to load that one is ignored, because adding a key works without a fleet.
  */
 export async function findKeyOwner(keyFile: string, options: CommonOptions): Promise<KeyOwner | undefined> {
   const owner = await fleetBesideKeyFile(keyFile);

@@ -13,7 +13,7 @@ import { fleetToRead } from "./options.js";
 
 export async function list(url: string | undefined, options: ClusterFlags & { keyFile?: string }): Promise<void> {
   const byCluster = url === undefined ? await listOfFleet(options) : await listAt(url, options);
-  // Sort by time, because the store's order would put the checkpoints that restores began with first.
+  // Sort by time, because the store's own order is not chronological if the cluster has been restored.
   const entries = [...byCluster].flatMap(([cluster, listed]) =>
     listed.toSorted((a, b) => a.takenAtMs - b.takenAtMs).map((entry) => ({ cluster, ...entry })),
   );

@@ -57,7 +57,8 @@ async function pruneCluster(
   cluster: string,
   { policy, force, isRealRun }: { policy: RetentionName; force: boolean; isRealRun: boolean },
 ): Promise<PruneReport> {
-  // With `change`, opening the store also checks that its checkpoints belong to this fleet. `claimant` is the evidence.
+  // A wrong store URL must not delete another fleet's backups. In a real run, `change` therefore makes `openFleetStore`
+  // compare the store's recorded owner with this fleet's identity (`claimant`).
   const claimant = operatorClaimant(fleet, cluster);
   const change = isRealRun
     ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const)

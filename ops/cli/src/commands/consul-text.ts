@@ -18,7 +18,8 @@ export function comparisonText({ datacenter, services, instances, differences, a
   const successText = accepted.length > 0 ? "only accepted differences" : "no difference";
   const verdict = differences.length === 0 ? pc.green(successText) : pc.red(counted(differences.length, "difference"));
   const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
-  // These differences concern no single instance, so they get a table of their own.
+  // Two kinds of difference concern no single instance, so they get a table of their own: Consul features that Patina
+  // lacks (`unsupported`), and data that Consul's ACLs may be concealing (`hidden`).
   const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
   const instanceRows = differences
     .filter((it) => !isGeneral(it))

@@ -1,7 +1,7 @@
 /**
- * Looks up apps before a drain, to find out whether each would be stranded, that is, left without a healthy endpoint.
- * All lookups go to one agent, which is a router or a worker. A lookup that fails or is inconclusive is retried, and
- * the app is then reported as unchecked.
+ * A drain stops the traffic to one host (a worker) or to a whole region. Before it does, the CLI looks up the apps that
+ * run there, to warn of any that would be "stranded": left without a healthy endpoint anywhere. This class sends those
+ * lookups to one agent. A lookup that fails or is inconclusive is retried, and the app is then reported as unchecked.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
@@ -9,7 +9,7 @@ import { API } from "@patina/contract";
 import { isUnreachable } from "@patina/operator";
 import { type DrainTarget, type AppEffect, effectOnApp } from "./drain-app-effect.js";
 
-/** The placeholder that a worker reports as a missing region when it cannot query a router. */
+/** A worker learns of other regions through a router. If it reaches none, it lists this name as a missing region. */
 const ALL_OTHERS = "(all others)";
 const ATTEMPTS_PER_APP = 2;
 /**

@@ -17,7 +17,7 @@ const ASKED_MAX = 20;
 /**
  * Returns the fleet with the region's other running members added. If all listed agents are down, the function tries
  * addresses from the routers and from the operator's context. It never queries the agent at `distrusted`, which is the
- * host being revoked. Call `useCaller` first, to set up credentials.
+ * host being revoked. The operator's credentials must already be loaded (`useCaller`).
  */
 export async function withEnrolled(fleet: Fleet, region: string, distrusted: string): Promise<Fleet> {
   const listed = fleet.regions[region] ?? [];
@@ -28,7 +28,7 @@ export async function withEnrolled(fleet: Fleet, region: string, distrusted: str
   };
   let running = await membersAtAny(apis);
   if (running === undefined) {
-    const fallbackApis = [...(await publishedBy(fleet.global, region)), ...lastSeen(region)];
+    const fallbackApis = [...(await apisKnownToRouters(fleet.global, region)), ...apisFromContext(region)];
     running = await membersAtAny(fallbackApis.filter((api) => !apis.includes(api)));
   }
   const enrolled = [...new Set(running)]
@@ -50,7 +50,7 @@ async function membersAt(api: string, region: string): Promise<string[]> {
 }
 
 /** Returns the API URLs that the region has published to the routers. */
-async function publishedBy(routers: readonly FleetAgent[], region: string): Promise<string[]> {
+async function apisKnownToRouters(routers: readonly FleetAgent[], region: string): Promise<string[]> {
   const answers = await mapLimited(routers, async ({ api }) =>
     new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions).catch(() => undefined),
   );
@@ -58,10 +58,10 @@ async function publishedBy(routers: readonly FleetAgent[], region: string): Prom
 }
 
 /**
- * Returns the region's addresses as last discovered through PATINA_ADDR or the context. These may belong to another
- * fleet, so only HTTPS addresses are used, where the certificate proves which fleet responds.
+ * Returns the region's addresses that earlier commands discovered through PATINA_ADDR or `patina context`. These may
+ * belong to another fleet, so only HTTPS addresses are used, where the certificate proves which fleet responds.
  */
-function lastSeen(region: string): string[] {
+function apisFromContext(region: string): string[] {
   try {
     const url = (process.env["PATINA_ADDR"] ?? contextUrl(false))?.replace(/\/$/, "");
     if (url === undefined) return [];

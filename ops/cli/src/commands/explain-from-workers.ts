@@ -1,7 +1,7 @@
 /**
- * Stands in for a router when `patina apps explain` has none. A router would collect each region's report on the app.
- * This file asks the workers directly, and returns their reports in the router's format. Workers have no global index
- * and receive no region heartbeats, so those fields get placeholder values.
+ * `patina apps explain` normally has a router (a global index server) collect each region's report on the app. If no
+ * router is available, this file asks the regions' own agents (workers), and returns their reports in the router's
+ * format. Workers have no global index and receive no region heartbeats, so those fields get placeholder values.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";

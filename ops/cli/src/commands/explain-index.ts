@@ -1,8 +1,12 @@
 /**
- * Renders the section of `patina apps explain` that traces how an app is published. A region advertises the app to the
- * global index, and each router loads the index into its in-memory map. The section shows all three stages, and is
- * printed with `--verbose` or when one of them has a fault. A region's `says` field is its own report on the app, and
- * is null if the region did not respond.
+ * Renders the section of `patina apps explain` that shows why other regions may not find an app. The news that `web`
+ * runs in `iad` passes through three stages, and can be stuck at any of them:
+ *
+ * 1. `regions[].says` is what `iad` itself reports, or null if it did not respond.
+ * 2. `router.index` has the rows that regions have published to the routers' database.
+ * 3. `router.map` has the rows that one router has loaded for lookups. It sets invalid rows aside in a quarantine.
+ *
+ * The section is printed with `--verbose`, or when a stage has a fault.
  */
 import { printable } from "@patina/base";
 import { pc } from "../colours.js";
@@ -11,7 +15,7 @@ import type { Explained } from "./explain-facts.js";
 
 /** The columns that only a router can fill in. They are hidden if a worker responded. */
 const ROUTER_COLUMNS = new Set(["grade", "heard", "circuit", "rtt", "advertises"]);
-/** A region delays a withdrawal for a few seconds on purpose, so the index may differ for this long after a change. */
+/** A region waits a few seconds before it removes an app from the index, so a lag of this length is not a fault. */
 const PUBLISHED_WITHIN_MS = 20_000;
 
 /**

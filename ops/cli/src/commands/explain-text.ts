@@ -1,7 +1,9 @@
 /**
  * Renders the text output of `patina apps explain` for an operator on call. The verdict comes first, followed by the
- * endpoints, the latest changes and the next steps. Empty sections are omitted. The facts come from `explain-facts.ts`,
- * and the conclusions from `explain-advice.ts`.
+ * endpoints, the latest changes and the next steps. Empty sections are omitted.
+ *
+ * `facts` has the result of a lookup, the app's history, and each region's own report on the app (`says`). `advice` has
+ * the conclusions that were drawn from them.
  */
 import { changeText, type Endpoint, formatAddress } from "@patina/endpoints";
 import { ago, duration } from "@patina/health";

@@ -1,7 +1,6 @@
 /**
  * Implements `patina apps explain APP`, which shows whether an app has endpoints, why not, what has changed, and what
- * to run next. This file only connects the steps: `explain-facts.ts` gathers the facts, `explain-advice.ts` draws
- * conclusions, and `explain-text.ts` renders them.
+ * to run next. It gathers facts from the fleet, draws conclusions from them, and prints both.
  */
 import { EXIT } from "@patina/base";
 import { systemNow } from "@patina/system";
@@ -47,7 +46,8 @@ async function explain(app: string, options: CommonOptions & Layout): Promise<vo
   const latest = { changes: changes.slice(0, CHANGES_SHOWN), more: more || changes.length > CHANGES_SHOWN };
   const json = { ...facts, history: { ...facts.history, ...latest }, ...advice };
   print(options.output, json, () => explainText(facts, advice, options, nowMs));
-  // An `absent` app exists nowhere. An `unknown` app may exist in a region that is unreachable.
+  // The exit status follows the plain lookup. An `absent` app exists nowhere, while an `unknown` app may exist in a
+  // region that is unreachable.
   if (facts.verdict.result === "absent") process.exitCode = EXIT.absent;
   if (facts.verdict.result === "unknown") process.exitCode = EXIT.unreachable;
 }

@@ -3,9 +3,7 @@
  * host's configuration and keys). The bundle is saved as a file, or delivered with `--ssh`. Adding a listed host again
  * recreates its bundle.
  *
- * The `plan` is the directory's description of the fleet, in which hosts are called `machines`. A signer is a worker
- * that issues certificates to enrolling hosts. Other hosts need new bundles to learn of a new signer, or of its new
- * address, so the command creates those too.
+ * The `plan` is the directory's description of the fleet, in which hosts are called `machines`.
  */
 import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
@@ -19,11 +17,14 @@ import { deliverOverSsh, deliveriesFor, distributeBundles, type SshFlags } from 
 import { installationOf } from "./fleet-ssh.js";
 
 interface AddFlags extends SshFlags {
+  /** The path of a Debian package to install over SSH before the host joins. */
   readonly install?: string;
   readonly dir: string;
   readonly address: string;
   readonly out?: string;
+  /** Makes the host a signer, which issues certificates to hosts that join with a token instead of a bundle. */
   readonly signer?: boolean;
+  /** How long the host's certificates are valid. */
   readonly days?: number;
 }
 
@@ -43,6 +44,7 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   const entryAtSameAddress = previousEntry?.address === address ? previousEntry : undefined;
   const { plan: nextPlan, machine } = withHost(plan, { ...entryAtSameAddress, cluster, name, address, signer, days });
 
+  // Other hosts need new bundles to learn of a new signer, or of a signer's new address.
   const isNewSigner = signer === true && entryAtSameAddress?.signer !== true;
   const affectedHosts = isNewSigner ? await prepareSigner(fleet, cluster) : [];
   const otherHosts = affectedHosts.filter((host) => !isThisHost(host));

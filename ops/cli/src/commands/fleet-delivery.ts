@@ -30,6 +30,7 @@ interface Delivery {
   readonly preparation?: Step | undefined;
 }
 
+/** Builds each host's bundle, with a path in the directory `out`. `isRenewed` forces a new certificate for each. */
 export async function deliveriesFor(
   fleet: FleetDir,
   machines: readonly FleetHost[],

@@ -15,7 +15,10 @@ export async function obtainKey(request: KeyRequest, existing?: KeyRing): Promis
   return existing?.mode === request.mode ? existing : newKeyRing(request.mode, newBytes);
 }
 
-/** Whether two rings are versions of one key file, or both absent. A rotation does not change the `names` field. */
+/**
+ * Whether two rings are versions of one key file, or both absent. `names` is a random secret that is generated with the
+ * file and survives key rotations, so it identifies the file.
+ */
 export function isSameKey(a: KeyRing | undefined, b: KeyRing | undefined): boolean {
   return a?.names === b?.names;
 }

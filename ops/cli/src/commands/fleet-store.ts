@@ -38,7 +38,7 @@ export function addMoveStore(fleet: Command): void {
     .option("--force", "continue even if hosts that may be running are unreachable")
     .action(async (url: string, flags: MoveFlags) => {
       const agents = new FleetDir(flags.dir).agents();
-      useCaller(agents, process.env);
+      useCaller(agents, process.env); // From here on, API requests carry the operator's credentials.
       // The audit event is recorded in the global tier, or in the first region if the fleet has no routers.
       const [auditCluster = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
       const event = new ReportedEvent(agents, auditCluster, "move-store", `to ${openObjectStore(url).url}`);
@@ -49,7 +49,7 @@ export function addMoveStore(fleet: Command): void {
 
 async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   const dir = new FleetDir(flags.dir);
-  const { checkpoints: recordedUrl, retired } = dir.read();
+  const { checkpoints: recordedUrl, retired: retiredRegions } = dir.read();
   if (recordedUrl === undefined) {
     throw new AppError("config-invalid", `the fleet in ${flags.dir} has no checkpoint store`, {
       hint: "Name one with `patina fleet init --checkpoints URL`, then run `patina fleet renew`.",
@@ -73,7 +73,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
       fleet,
       from: { url: recordedUrl, ring: currentKey },
       to: destination,
-      retired,
+      retired: retiredRegions,
       claimantOf: (cluster) => operatorClaimant(fleet, cluster), // The evidence that this fleet owns the checkpoints.
       isForced: flags.force === true,
       say: (message) => note(pc.dim(message)),

@@ -46,6 +46,7 @@ function defineInit(fleet: Command): void {
   const command = withRegions(
     withKeyOptions(subcommand(fleet, "init", "create a fleet, or change its settings")),
     "the fleet's regions (repeatable); not needed when you change the settings of an existing fleet",
+    // With any of these options, `--region` may be omitted.
     ["checkpoints", "retention", "standalone", "dns", "register", "env", "encrypt", "sign", "checkpointKey"],
   );
   withLocations(command)

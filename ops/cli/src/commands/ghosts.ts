@@ -8,7 +8,7 @@ import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOf
 import { counted, note } from "../output.js";
 import { type FleetFlags, onSameFleet } from "./suggestions.js";
 
-/** A region's publisher always withdraws up to this many apps without confirmation. */
+/** A region removes up to this many lost apps from the index by itself, so these need no hint. */
 const NEVER_HELD_MAX = 10;
 
 export function ghostRemedies({ ghosts }: IndexCheck, flags: FleetFlags): string[] {
@@ -30,7 +30,7 @@ export async function noteGhosts(fleet: Fleet, region: string, flags: FleetFlags
       `The index still lists ${counted(ghosts.length, "app")} that ${region} no longer has. If \`${onSameFleet("patina verify --all", flags)}\` names them, confirm that they are gone: ${withdrawCommand(region, flags)}`,
     );
   } catch (thrown) {
-    if (!(thrown instanceof AppError)) throw thrown; // A restore must work without the global tier.
+    if (!(thrown instanceof AppError)) throw thrown; // An unreachable index must not fail the restore.
   }
 }
 

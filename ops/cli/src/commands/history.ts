@@ -52,7 +52,7 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
     beforeAndAfter(it, "address"),
   ]);
   print(options.output, found, () => renderTable(["time", "region", "machine", "change", "worker", "address"], rows));
-  noteLimits(found);
+  noteMissingHistory(found);
   if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
 }
 
@@ -65,8 +65,8 @@ export async function resolvePast(app: string, at: string, options: CommonOption
   const ask = async (client: PatinaClient) => {
     const found = await client.call(API.getPastMachines, { path: { app }, query: { at: timeParameter(at) } });
     if (fleet.global.length > 0) return found;
-    // Without routers, a worker's journal covers only the fleet that the worker knows. An isolated worker may not know
-    // of a new region, so a live lookup checks whether any region is missing.
+    // No routers (`fleet.global`) are known, so a worker has answered for its own region. If that worker is isolated,
+    // the fleet may have gained a region without its knowledge. A live lookup shows whether regions may be missing.
     const { missing } = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
     return { ...found, complete: found.complete && missing.length === 0, missing: [...found.missing, ...missing] };
   };
@@ -78,7 +78,7 @@ export async function resolvePast(app: string, at: string, options: CommonOption
     () =>
       `at ${past.at}${past.complete ? "" : " (incomplete)"}\n${renderTable(["region", "machine", "state", "worker", "address"], rows)}`,
   );
-  noteLimits(past);
+  noteMissingHistory(past);
   if (rows.length === 0) process.exitCode = past.complete ? EXIT.absent : EXIT.unreachable;
 }
 
@@ -87,7 +87,7 @@ export function beforeAndAfter({ from, to }: HistoryChange, field: "worker" | "a
   return [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
 }
 
-function noteLimits({ regions, missing, more }: HistoryEnd): void {
+function noteMissingHistory({ regions, missing, more }: HistoryEnd): void {
   // The history is complete only from the latest time at which any region's journal begins.
   const since = regions
     .map((it) => it.complete_since)

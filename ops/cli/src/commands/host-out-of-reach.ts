@@ -1,8 +1,9 @@
 /**
- * Guards `patina workers remove` when none of the agents in the host's cluster responds. The cluster may really be
- * down, or it may be running and merely be unreachable from the operator's workstation. In the second case, removing
- * the host is dangerous: the revocation of its certificate would still reach the other tier, and cannot be reverted.
- * The routers receive each region's heartbeats, so they can tell the two cases apart.
+ * An operator runs `patina workers remove iad-3`, but no agent of `iad` responds. If `iad` is really down, the removal
+ * may go ahead. If `iad` is merely unreachable from the operator's workstation, the host may still be running, and the
+ * removal would permanently revoke its certificate at the routers (the global index servers).
+ *
+ * This file rejects the second case. The routers receive each region's heartbeats, so they can tell the cases apart.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
@@ -23,15 +24,16 @@ async function mayBeRunningOutOfReach(fleet: Fleet, cluster: string): Promise<bo
     .then(async (router) => router.call(API.listRegions))
     .catch(() => undefined);
   if (routerView === undefined) {
-    // A tunnel or a local socket reaches only one agent, which alone may explain why the others do not respond.
+    // The routers do not respond either. Through a tunnel or a local socket, the command reaches only one agent, so the
+    // others may well be running. With direct connections, assume that the cluster is down.
     const usesTunnelOrSocket = entryAgentOf(fleet) !== undefined;
     return usesTunnelOrSocket;
   }
   const region = routerView.regions.find((it) => it.region === cluster);
   // If the routers have no recent heartbeat from the region either, it really is down.
   if (region?.grade !== "fresh") return false;
-  // If one of the published addresses responds, the region is reachable, and only the agents in the fleet directory are
-  // down.
+  // The region is running, and its heartbeat lists its agents' URLs. If one of those responds, the network is fine, and
+  // the agents that the command tried earlier really are down.
   const probes = region.apis.map(async (api) =>
     new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS }).call(API.getLiveness),
   );

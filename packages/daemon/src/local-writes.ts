@@ -66,8 +66,8 @@ export class LocalWrites {
 
   /** Resolves when all inputs so far are handled, and a write would be committed at once. Rejects like `write`. */
   async earlierWrites(): Promise<void> {
-    // An empty write changes nothing, but waits in the same queues as any other. A restarted agent defers writes
-    // while it waits for a peer to confirm its database.
+    // An empty write changes nothing, but waits in the same queues as any other. Repeat it while the agent defers
+    // writes, as it does after a restart until a peer has confirmed that its database is not an old copy.
     do await this.write({ kind: "rows", rows: [] });
     while (this.#agent.defersWrites);
   }

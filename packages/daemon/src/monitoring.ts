@@ -78,7 +78,7 @@ export function watchDisk(
   findings.checkOne("unwritable-disk");
 }
 
-/** Opens the cluster's event log. If this start has restored a checkpoint, the restore is recorded there. */
+/** Opens the cluster's event log. `restored` is set if this start has restored a backup, which is then logged there. */
 export function openEvents(
   { config, dataDir, driver, log }: Pick<DaemonParts, "config" | "dataDir" | "driver" | "log">,
   restored: Restored | undefined,

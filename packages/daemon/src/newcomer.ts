@@ -1,7 +1,7 @@
 /**
- * Decides whether a starting agent is a _newcomer_: an agent that has never caught up with a member of its cluster, and
- * is therefore not ready until it has joined. `AgentDriver` records the wait in the data directory, so that a restart
- * does not end it.
+ * Decides whether a starting agent is a _newcomer_, one that has never caught up with a member of its cluster. Such an
+ * agent would answer lookups from an empty or outdated database, so it is not ready until it has joined. The wait is
+ * recorded in the data directory, so that a restart does not end it.
  */
 import type { Agent } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";
@@ -13,12 +13,13 @@ export function startsAsNewcomer(
   rememberedPeerCount: number,
 ): boolean {
   const versionsByWriter = database.held;
+  // If the database has writes by this very node, the node has been a member before.
   const wasMember = versionsByWriter.originsOf(dataDir.identity.nodeId).length > 0;
   const isEmpty = versionsByWriter.size === 0;
   if (isEmpty) return true;
 
-  // A former member or a seed that has restored a checkpoint may be all that is left of its cluster, so it need not
-  // wait to join. Any other host that has only a checkpoint must wait for a member, because its seeds may be wrong.
+  // The data may come from a backup (a checkpoint). A former member or a seed may then be all that is left of its
+  // cluster, so it does not wait. Any other host must wait: if it meets no member, its seeds may simply be wrong.
   const isSeed = gossip.seeds.includes(gossip.advertise);
   const knowsItsCluster = rememberedPeerCount > 0 || wasMember || isSeed;
   if (database.deletions.isFromCheckpoint && !knowsItsCluster) return true;

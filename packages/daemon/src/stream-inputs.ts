@@ -14,6 +14,7 @@ export async function openStreams(options: AgentDriverOptions, steps: StepRunner
     onFlushed: (stream, bytes) => steps.enqueue({ kind: "stream-flushed", stream, bytes }),
     onClosed: (stream, reason, isRefused) => steps.enqueue({ kind: "stream-closed", stream, reason, isRefused }),
     onRefused: (from, reason) => steps.enqueue({ kind: "refused", transport: "stream", from, reason, times: 1 }),
+    // The same port also answers members that ask for the time, or for the cluster's identity.
     tellTime,
     cluster: database.cluster,
   };

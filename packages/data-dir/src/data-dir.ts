@@ -104,7 +104,7 @@ export class DataDir {
     this.#tryWriteOrDelete(JOINING_FILE, isJoining ? "" : undefined);
   }
 
-  /** Makes the next start use a number above `boot`, a start that the cluster has declared dead. */
+  /** Makes the next start use a number above `boot`. The cluster has seen that number, and ignores lower ones. */
   startAbove(boot: number): void {
     const { nodeId } = this.identity;
     this.#tryWriteOrDelete(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));

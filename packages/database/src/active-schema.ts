@@ -90,7 +90,8 @@ export class ActiveSchema {
     do {
       const { outcome, next } = this.retrySome(cursor);
       rows.push(...outcome.rows);
-      // Only rows are returned, so ownership conflicts are queued for the next `ApplyOutcome` to report.
+      // A retried change may reveal that two hosts claim one row. This method returns only rows, so such conflicts are
+      // queued, and are reported with the next changes from a peer.
       owners.unreported.push(...outcome.conflicts);
       cursor = next;
     } while (cursor !== undefined);

@@ -1,6 +1,7 @@
 /**
- * Copies changes directly between two open databases. Each writer (origin) numbers its transactions (versions). If the
- * source holds versions 1-9 of an origin and the target holds 1-6, versions 7-9 are copied.
+ * Copies changes directly between two open databases, as a restore does when it combines several replicas. Each writer
+ * (origin) numbers its transactions (versions). If the source holds versions 1-9 of an origin and the target holds 1-6,
+ * versions 7-9 are copied.
  */
 import { heldVersions, NO_HOLDING, Ranges } from "@patina/base";
 import {

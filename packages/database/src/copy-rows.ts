@@ -1,5 +1,6 @@
 /**
- * Reads a source database's schema history and user rows for `copyTables`, and encodes them as replication would.
+ * When the global index is rebuilt in a new database, the users' own tables must be carried over from the old one, the
+ * _source_. This file reads the source's schema history and user rows, and encodes them as replication would.
  *
  * Data that users cannot see is included. A table or column is _hidden_ if it was removed from the schema, and
  * _unknown_ if the source received data for it although its schema lacks it.
@@ -19,8 +20,9 @@ import { parseSchema } from "./tables/schema.js";
 import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
 
 /**
- * Yields the source's rows, one page at a time, and skips the tables in `except`. `select` runs a query on the source.
- * `scratch` is an empty local database for temporary data.
+ * Yields the source's rows, one page at a time, and skips the tables in `except`. The source may be a remote agent, so
+ * it is read only through `select`. Some helpers need a local connection instead, so their input is first copied into
+ * `scratch`, an empty database.
  */
 export async function* readRowsToCopy(
   select: Select,
@@ -28,7 +30,6 @@ export async function* readRowsToCopy(
   scratch: Database,
 ): AsyncGenerator<RowChange[]> {
   const isWanted = (table: string): boolean => !isReserved(table) && !except.includes(table);
-  // `tablesOf` and `UnknownColumns` can only read a local database, so copy their input from the source to `scratch`.
   await copyHiddenAndUnknownColumns(select, scratch);
   const unknown = new UnknownColumns(scratch);
   for (const table of tablesOf(scratch, parseSchema(await schemaAt(select)))) {

@@ -1,6 +1,6 @@
 /**
- * Reads the source database for `copyTables`. All reads are plain SQL queries through a `Select` function, so the
- * source can be a file or a running agent of any release.
+ * Reads an old database, the _source_, whose tables are being copied into a new one. All reads are plain SQL queries
+ * through a `Select` function, so the source can be a file or a running agent of any release.
  */
 import type { SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";

@@ -1,9 +1,8 @@
 /**
- * Controls the purging of tombstones, the records of deleted rows. It also reports what has been purged, and whether
- * this replica may have missed deletions.
- *
- * A tombstone stays until every member has received the deletion. If there is room, the tombstone stays longer, because
- * incremental checkpoints (backups) and replicas that start from a checkpoint need it too.
+ * A deleted row leaves a _tombstone_, so that an older write that arrives late cannot bring the row back. Tombstones
+ * would pile up, so they are purged once every member has received the deletion. If there is room, they stay longer,
+ * because incremental checkpoints (backups) and replicas that start from a checkpoint need them too. This class starts
+ * the purges, and reports what has been purged, for replicas that have missed a deletion after all.
  *
  * Each writer (origin) numbers its transactions (versions). `Heads` is a set of transactions: `{a: 7}` means the first
  * seven transactions of the writer `a`.
@@ -51,7 +50,7 @@ export class Deletions {
     usualCutoff: Hlc,
     /** Replaces `usualCutoff` when there are too many tombstones. */
     cutoffIfMany: Hlc,
-    /** The transactions that this replica has. A purge saves them for `settled`. */
+    /** The transactions that this replica has. They are only recorded with the purge. */
     receivedHere = receivedByAll,
   ): void {
     const { origins, quarantine } = this.#context;

@@ -1,4 +1,12 @@
-/** Chooses and runs the next batch of a database's background cleanup. A task `isDue` while it has work to do. */
+/**
+ * Runs a database's background cleanup in small batches, so that it never blocks the agent for long. There are four
+ * tasks, each of which `isDue` while it has work to do:
+ *
+ * - erasing the data of dropped tables and columns;
+ * - purging old tombstones, the records of deleted rows;
+ * - removing overwritten rows' keys from the change log;
+ * - discarding obsolete changes from the quarantine, which holds the peers' changes that could not be applied.
+ */
 import type { ActiveSchema } from "./active-schema.js";
 import type { Deletions } from "./deletions.js";
 import type { DatabaseContext } from "./engine.js";
@@ -15,19 +23,18 @@ export class Housekeeping {
     this.#deletions = deletions;
   }
 
-  /** Returns false if there was nothing to do. */
+  /** Handles about `keysMax` rows. Returns false if there was nothing to do. */
   runBatch(keysMax: number): boolean {
     this.#activeSchema.adoptIfPostponed(); // Retries a schema change that found the database busy.
     const { guard, engine } = this.#context;
     const { eraser, log: logCleanup, quarantineSweep, transactions } = engine;
     const tombstonePurge = this.#deletions.collector;
 
-    // Erasing the data of dropped tables and columns has priority. The other two tasks take turns, because the purge
-    // keeps revisiting tombstones that must stay.
+    // Erasing has priority. The next two tasks take turns, because the purge keeps revisiting tombstones that must
+    // stay, and would otherwise starve the log's cleanup.
     const dueTasks = eraser.isDue ? [eraser] : [tombstonePurge, logCleanup].filter(({ isDue }) => isDue);
     const task = dueTasks[this.#turn++ % dueTasks.length];
-    // The quarantine has the changes that could not be applied. Its cleanup is always due under a flood of writes, so
-    // it runs beside the chosen task instead of taking a turn.
+    // Every new write makes the quarantine's cleanup due again, so it runs beside the chosen task, and takes no turn.
     const isQuarantineDue = quarantineSweep.isDue;
     if (task === undefined && !isQuarantineDue) return false;
 
@@ -36,7 +43,7 @@ export class Housekeeping {
       if (isQuarantineDue) quarantineSweep.sweep();
     };
     guard.write(() => transactions.run("NORMAL", sweep));
-    if (eraser.hasErasedTable) this.#activeSchema.rebuild();
+    if (eraser.hasErasedTable) this.#activeSchema.rebuild(); // Prepared statements may still name that table.
     return true;
   }
 }

@@ -20,7 +20,7 @@ export interface Editor {
   readonly wallMs: number;
 }
 
-/** Opens an image for writing. `files` is treated like an agent's schema files, and defaults to the image's schema. */
+/** Opens an image for writing. `files` is the SQL text of a schema to start with, by default the image's own. */
 export function openImage(path: string, node = PLACEHOLDER_NODE_ID, files?: string): ReplicatedDatabase {
   const { cluster: name, generation, schema } = withConnection(path, readFacts);
   const schemaSql = files ?? schema.sql;

@@ -1,6 +1,6 @@
 /**
- * Takes a snapshot of a running agent's connections to the other members of its cluster. The functions in `lag.ts` use
- * the snapshot to explain why replication has stalled, and can therefore be tested without a running agent.
+ * Takes a snapshot of a running agent's connections to the other members of its cluster. The health checks that explain
+ * why replication has stalled read only this snapshot, so they can be tested without a running agent.
  */
 import type { NodeId } from "@patina/base";
 import { systemNow } from "@patina/system";
@@ -15,8 +15,8 @@ export function connectivityOf(
     self: membership.self.nodeId,
     freshness: agent.freshness,
     members: agent.members(),
-    reachable: agent.reachable(),
-    unheard: membership.unheard,
+    reachable: agent.reachable(), // Members with an open TCP connection.
+    unheard: membership.unheard, // Members whose UDP datagrams are not arriving.
     accepts: (address) => driver.accepts(address),
     workerOf: (node: NodeId) => database.workers.all().get(node),
     now: systemNow(),

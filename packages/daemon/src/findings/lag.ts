@@ -12,8 +12,8 @@ import { defaultMembershipConfig, type Member } from "@patina/membership";
 export interface Connectivity {
   readonly self: NodeId;
   /**
-   * How up to date the replica is. Its `stalled` lists the members whose changes have stopped arriving. `isStuck` means
-   * that the fault is probably on this agent's side, for example because most members are running but stalled.
+   * How up to date the replica is. `late` has the members whose changes are delayed, and `stalled` those whose changes
+   * have stopped arriving. `isStuck` means that the fault is probably on this agent's side.
    */
   readonly freshness: Freshness;
   readonly members: readonly Member[];
@@ -63,8 +63,8 @@ export function stalledFault(connectivity: Connectivity): string | undefined {
 }
 
 /**
- * The finding `blocked-datagrams`. These members count as alive only because of their streams, and would be declared
- * dead as soon as a stream broke.
+ * The finding `blocked-datagrams`. It names the members whose changes arrive over TCP, although their UDP datagrams do
+ * not. Such a member would be declared dead as soon as its stream broke.
  */
 export function datagramFault(connectivity: Connectivity): string | undefined {
   const nodes = connectivity.unheard.filter(

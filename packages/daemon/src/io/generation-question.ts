@@ -1,7 +1,7 @@
 /**
  * Asks running members which generation their cluster is in, with an HTTP request to their gossip port. The generation
  * is a number that increases with each restore of the cluster, and members reject data from older generations. A new
- * agent therefore needs the number before it can create its database. `gossip-server.ts` serves the request.
+ * agent therefore needs the number before it can create its database.
  */
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";

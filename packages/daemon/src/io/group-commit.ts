@@ -55,7 +55,8 @@ export class GroupCommit {
   /** Commits the queued writes, and fails those that still have no outcome. */
   close(error: AppError): void {
     while (this.#queued.length > 0) this.#commitQueued();
-    // These writes wait for a peer to confirm this database, and were never applied.
+    // A restarted agent holds writes back until a peer confirms that its database is not an old copy. Any writes that
+    // are left here are of that kind, and were never applied.
     for (const resolve of this.#resolversByTicket.values()) resolve({ ok: false, error });
     this.#resolversByTicket.clear();
   }

@@ -1,11 +1,14 @@
 /**
  * Detects a broken _stream_, a TCP connection between two members. TCP alone would wait longer and longer between
- * retries, and would still be waiting after the network had recovered. The caller therefore calls `tick` regularly, and
- * the result says whether to ping the stream or to close it.
+ * retries, and would still be waiting after the network had recovered.
+ *
+ * The caller calls `tick` about once a second. By default, a stream that has sent something and hears nothing is pinged
+ * at ticks 3, 6 and 9, and closed at tick 12. An _idle_ stream expects no response, so its first ping may be postponed.
+ * From that ping on, it follows the same schedule.
  */
 import type { Socket } from "node:net";
 
-/** In these names, a "unit" is one tick, which is normally one second. */
+/** In these names, a "unit" is one tick. */
 export interface KeepAliveLimits {
   /** A stream is pinged after this many ticks without a received byte. */
   readonly silentUnits: number;
@@ -27,9 +30,7 @@ export class KeepAlive {
   #ticksSinceWrite = 0;
   /** True if something was sent after the last byte was received. */
   #expectsResponse = false;
-  /**
-   * Like `#ticksSinceRead`, but it stands still while a ping is postponed, since the peer has nothing to answer yet.
-   */
+  /** The position in the schedule of pings (0 to 12 above). It stands still while the first ping is postponed. */
   #countedSilence = 0;
 
   constructor(transport: Counts) {
@@ -42,7 +43,6 @@ export class KeepAlive {
     this.#observeTraffic();
     this.#countedSilence = this.#countSilence(limits, streams);
 
-    // If both limits are 3, a silent stream is pinged at ticks 3, 6 and 9, and closed at tick 12.
     const closeAtTicks = ticksPerPing * (unansweredMax + 1);
     if (this.#countedSilence >= closeAtTicks) return "close";
     const isPingDue = this.#countedSilence > 0 && this.#countedSilence % ticksPerPing === 0;
@@ -67,8 +67,8 @@ export class KeepAlive {
     // Any received byte counts as a response, because on a slow link a pong can wait minutes behind a large frame.
     if (this.#ticksSinceRead === 0) return 0;
 
-    // A stream that expects no response is idle, and idle streams take turns to ping. One ping serves both ends, so an
-    // agent with 40 streams needs to ping only 20. At one ping per tick, a stream's turn comes after 20 ticks.
+    // Idle streams take turns to ping. One ping serves both ends, so an agent with 40 streams needs to ping only 20. At
+    // one ping per tick, a stream's turn comes after 20 ticks.
     const idlePingAfterTicks = streams / 2 / idlePingsPerUnit;
     const isPingPostponed = !this.#expectsResponse && this.#ticksSinceRead < idlePingAfterTicks;
     if (!isPingPostponed) return this.#countedSilence + 1;

@@ -50,6 +50,7 @@ export interface StreamEvents extends GossipAnswers {
   /** `node` is the member that the other end's certificate names. */
   readonly onOpened: (stream: string, direction: "in" | "out", node: NodeId | undefined) => void;
   readonly onFrame: (stream: string, bytes: Uint8Array) => void;
+  /** A sent frame of this size has left the send buffer. */
   readonly onFlushed: (stream: string, bytes: number) => void;
   /** `isPortClosed` is true if the host has responded that nothing listens at the address. */
   readonly onClosed: (stream: string, reason: string, isPortClosed: boolean) => void;

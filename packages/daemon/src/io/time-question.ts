@@ -1,7 +1,8 @@
 /**
- * Asks another member for the time, with an HTTP request to its gossip port. `Timekeeper` compares the responses to
- * detect a wrong system clock. The request needs no replication stream, so a starting agent can check its clock before
- * it derives its start number from the time. Times are passed around as offsets from this process's monotonic clock.
+ * Asks another member for the time, so that an agent can detect that its own system clock is wrong. The question is a
+ * plain HTTP request to the member's gossip port, and therefore works even before the agent has joined the cluster.
+ *
+ * A time is kept as an offset: adding it to this process's monotonic clock gives the other clock's current reading.
  */
 import { request } from "node:http";
 import { connect } from "node:net";

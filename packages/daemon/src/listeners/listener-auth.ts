@@ -1,10 +1,11 @@
 /**
- * Decides who may use one of an agent's listeners, such as the HTTP API or the Corrosion-compatible API. All listeners
- * share the API's `Guard`. The guard identifies each caller, but rejects callers only if the setting `api.access` is
- * enforced.
+ * Decides who may use one of an agent's listeners, such as the HTTP API or the PostgreSQL port. A permission, such as
+ * `read` or `write`, is called a `right` or a `Level`. There are two cases:
  *
- * A listener can add two settings of its own: a permission for anonymous callers, and a fixed token. The code calls a
- * permission, such as `read` or `write`, a `right` or a `Level`.
+ * - Normally the API's `Guard` decides. It identifies each caller, but rejects callers only if the setting `api.access`
+ *   is enforced. The listener just tells it which permission anonymous callers have.
+ * - The operator has configured a fixed token for the listener. Every caller then needs that token or another
+ *   credential, whatever `api.access` says.
  */
 import { timingSafeEqual } from "node:crypto";
 import {
@@ -56,7 +57,7 @@ export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess):
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
   if (listener.inheritsAnywhere !== true || api.anonymous === "none") return "none";
-  // The listener inherits at another address. If other hosts can reach that address, anonymous callers get `read`.
+  // Only `inheritsAnywhere` gets here. `api.anonymous` may allow writes, which must not be offered to other hosts.
   return isLocal(listener.address) ? api.anonymous : "read";
 }
 

@@ -48,6 +48,7 @@ export class Listeners {
       listener,
     );
     const port = await openPort(listenAt, listener.protocol(auth), {
+      // If callers are identified, the limit on connections is divided fairly among them.
       isShared: listener.hasNoCallers !== true,
       certificate: security && certificateOf(security.credentials),
       onError: ({ message }) => log.warn({ key: name, error: message }, "a listener could not accept a connection"),

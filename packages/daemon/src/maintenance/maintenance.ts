@@ -1,8 +1,10 @@
 /**
  * Runs slow work on the SQLite file in two background threads, so that the main thread does not wait for the disk. The
- * check thread examines the stored rows for damage on request. The log thread keeps the write-ahead log short:
+ * check thread examines the stored rows for damage on request.
  *
- * 1. It _writes back_ the log's pages to the database, while writes continue.
+ * SQLite appends every commit to its write-ahead log, which would grow forever. The log thread keeps it short:
+ *
+ * 1. It _writes back_ the log's pages to the database (a WAL checkpoint), while writes continue.
  * 2. It makes the log _start over_ from its beginning, while writes are held briefly.
  */
 import type { Bucket, ScrubFinding } from "@patina/database";
@@ -87,8 +89,7 @@ export class Maintenance {
   async #shortenLogIfDue(): Promise<void> {
     const work = this.#walMonitor.tick();
     if (work === "nothing") return;
-    // `mustStartOver` is false if a reader still needs old pages. The log cannot start over then, so writes are not
-    // held.
+    // `mustStartOver` is false if a running query still needs old pages. The second step is then left to a later tick.
     const { mustStartOver } = (await this.#logThread.ask({ kind: "write-back" })) as WrittenBack;
     const truncates = work === "write-back-and-shrink" || this.#walMonitor.isFileTooLong();
     if (!mustStartOver) return;

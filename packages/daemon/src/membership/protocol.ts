@@ -31,6 +31,7 @@ export interface MembershipThreadData {
 }
 
 export type ToMembership =
+  /** This member's host has refused a TCP connection. */
   | { readonly kind: "unreachable"; readonly node: NodeId }
   /** Contact this address, at which a member may be listening. */
   | { readonly kind: "call"; readonly address: string }

@@ -56,7 +56,7 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
   writeIfChanged(writePublic, join(paths.routers, "global.crt"), routers);
   writeIfChanged(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
   if (storeKey !== undefined) writeIfChanged(writeSecret, join(dir, storeKeyFile), storeKey);
-  // The keyring comes last, because a rotation takes the keyring's epoch as proof that all files have arrived.
+  // The keyring comes last. During a rotation, a host that reports the new gossip key counts as having all new files.
   writeIfChanged(writeSecret, paths.keyring, keyring);
 }
 

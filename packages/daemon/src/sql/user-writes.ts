@@ -27,7 +27,7 @@ export class UserWrites {
   readonly #driver: AgentDriver;
   readonly #rehearsalPool: ReaderPool;
   readonly #runMs: number;
-  /** The monotonic time before which no transaction may start in the child process. See `REST_SHARE`. */
+  /** The monotonic time at which the rest after a long rehearsal ends. */
   #nextRehearsalMs = 0;
   /** Tells the database when the countable transactions of one commit have blocked the main thread for too long. */
   readonly #isCommitLate = commitDeadline();

@@ -47,7 +47,7 @@ export class RoundSchedule {
     this.#fault = fault;
   }
 
-  /** A member raises its incarnation number when it learns that the others had lost contact with it. */
+  /** Takes this agent's SWIM incarnation. A rise means that the others had lost contact, perhaps in a suspension. */
   noteIncarnation(incarnation: number): void {
     if (this.#lastIncarnation !== undefined && incarnation !== this.#lastIncarnation) this.suspectSuspension();
     this.#lastIncarnation = incarnation;

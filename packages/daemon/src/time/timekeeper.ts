@@ -90,9 +90,8 @@ export class Timekeeper {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
       const hasMemberToAsk = isMemberUp || event.kind === "synced";
       if (event.kind === "clock-ahead") {
-        // A peer's writes seem to come from the future, so this host's clock may have stood still during a suspension.
-        // `#startRoundIfDue` notices a short suspension, because the members suspect this host. After a long suspension
-        // they have forgotten this host, so this event is the only sign.
+        // A peer's writes seem to come from the future. This host may be a virtual machine that was suspended, and
+        // whose clock stood still meanwhile. After a long suspension, this event is the only sign of that.
         this.#schedule.suspectSuspension();
         this.#checkClock(parts);
       } else if (hasMemberToAsk) {
@@ -137,8 +136,7 @@ export class Timekeeper {
   #startRoundIfDue({ driver, credentials }: RunningParts, host: Now): void {
     // A new fault of the clock brings the next round forward.
     this.#schedule.noteFault(this.#clock.fault(host)?.kind);
-    // A rise of this agent's SWIM incarnation also brings the round forward. The rise means that the members had
-    // suspected this host, perhaps because the host was suspended.
+    // So does a rise of this agent's SWIM incarnation: the host has missed probes, perhaps in a short suspension.
     this.#schedule.noteIncarnation(driver.membership.self.incarnation);
     if (this.#isInRound || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
     this.#schedule.onRoundStarted();

@@ -1,7 +1,7 @@
 /**
- * Limits a starting agent's timestamps until other agents have confirmed its clock. For example, if a host reboots with
- * next year's date, its writes keep timestamps close to those from before the reboot. `TrustedClock` enforces the
- * limit, and this file decides where it lies.
+ * The write with the later timestamp wins a conflict, so a host that reboots with next year's date could write rows
+ * that beat all other writes for a year. A starting agent's timestamps are therefore limited until other agents have
+ * confirmed its clock. This file decides where the limit lies, and `TrustedClock` enforces it.
  */
 import { hlcToMs, type Now, type TrustedClock } from "@patina/base";
 import { hostNow, systemNow } from "@patina/system";
@@ -27,7 +27,7 @@ export function setInitialLimit(
   if (isJoining || hasOtherMembers(database)) clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
 }
 
-/** The object store has an independent clock, which shows how long this agent was down. */
+/** After a long downtime, the initial limit is far in the past. The backup store's own clock gives a later one. */
 export async function raiseLimitToStoreTime(
   clock: TrustedClock,
   store: { now(): Promise<number> } | undefined,
@@ -43,6 +43,7 @@ export function removeLimitIfOnlyMember(clock: TrustedClock, driver: AgentDriver
   if (isOnlyMember) clock.limitTo(undefined, host);
 }
 
+/** Undefined if timestamps are not limited. */
 function currentLimitMs(): number | undefined {
   return systemNow().safeWallMs;
 }

@@ -6,7 +6,7 @@ import { keepIfOwn } from "../rows/kept-rows.js";
 import type { TableRows } from "../rows/rows.js";
 import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.js";
 
-/** Does nothing unless the stored row belongs to this host's worker. */
+/** Saves `local`, the row that `incoming` is about to replace, if the row's owner column names this host. */
 export function saveCopyIfOwn(parts: RowMergerParts, table: TableRows, incoming: IncomingRow, local: LocalRow): void {
   const row = { rows: table, key: incoming.key, keyBytes: incoming.row.key, stored: local.stored };
   keepIfOwn(parts.db, parts.owners.self.worker, row);

@@ -32,6 +32,10 @@ export class RemoteApplier {
   /**
    * Applies changes in the given order and records their versions as held, in one transaction. Throws `store-failed` if
    * the transaction could not be committed, in which case nothing has changed.
+   *
+   * A peer rebuilds old changes from its current rows, so they lack the rows that were overwritten since. Suppose that
+   * version 9 has overwritten rows of version 7. `dependencies` then says that this replica is incomplete until it
+   * holds version 9 too. If no row of version 7 is left, only its number arrives, in `empties`.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;
@@ -64,20 +68,16 @@ export class RemoteApplier {
         clock.observe(change.hlc);
         applied++;
       }
-      // A peer may rebuild old changes from its current rows. If version 9 has overwritten all rows of version 7, then
-      // version 7 arrives in `empties`.
       this.#holdEmptyVersions(empties);
-      // If version 9 has overwritten any row of version 7, this replica lacks that row until it holds version 9 too.
-      // `dependencies` names the version of each origin up to which the replica must therefore catch up.
       for (const [origin, head] of dependencies) origins.dependOn(origin, head, db);
       return { applied, quarantined, forked, ...effects };
     });
   }
 
   /**
-   * Merges one piece of a peer's snapshot. No version is recorded as held, because a version's other rows may be in
-   * another piece. Rejected changes are returned as `quarantined`, but are not stored in the quarantine. Throws like
-   * `apply`.
+   * Merges one piece of a snapshot, which is a copy of all of a peer's rows. No version is recorded as held, because a
+   * version's other rows may be in another piece. Rejected changes are returned as `quarantined`, but are not stored in
+   * the quarantine. Throws like `apply`.
    */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;

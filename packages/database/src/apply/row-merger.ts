@@ -55,7 +55,7 @@ export class RowMerger {
     const { epoch, hlc, origin: writerIndex, version } = lastWrite;
     const stamp = { epoch, hlc, origin: origins.originOf(writerIndex), version };
 
-    // The ownership record has what the row's columns do not: the `cut`, and the owner of a deleted row.
+    // A side table records how the row changed hands, and who owned it if it has been deleted.
     const ownership = owners.marks.read(db, incoming.row.table, incoming.row.key, epoch);
     // If worker B took the row over from A, `cut` is the last write that B had seen. A later write by A is a conflict.
     const cut = ownership?.cut;

@@ -51,7 +51,7 @@ export function storeInTable(
 export function storeAside(parts: RowMergerParts, incoming: IncomingRow, local: LocalRow, clock: HashedClock): void {
   const { db, unknownRows } = parts;
   const { table, key: keyBytes, app } = incoming.row;
-  // Store the values from which the hash in `clock` was computed. `incoming.row` may still have dropped columns.
+  // Unlike the bytes in `incoming.row`, these values exclude dropped columns, as the row's hash does.
   const encodedValues = incoming.state;
   const isDeletion = encodedValues === undefined;
   if (isDeletion) {

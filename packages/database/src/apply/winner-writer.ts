@@ -35,12 +35,12 @@ export class WinnerWriter {
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: writer, rows: localTable, state: encodedValues } = incoming;
 
-    // Record the row's ownership. A row's epoch counts its changes of owner. If the incoming epoch differs from
-    // `oldEpoch`, the row has a new owner, so `noteMerged` also clears any recorded dispute between earlier owners.
+    // A row can be owned by a host, and its `epoch` counts its changes of owner. Update the ownership records. They
+    // need the old epoch, because a change of owner ends any recorded dispute about the row.
     const oldEpoch = localClock(local)?.epoch;
     this.#parts.owners.noteMerged(this.#parts.db, row, oldEpoch);
 
-    // Each row is stored with its hash and its `stamp`: when it was written, by whom, and in which transaction.
+    // Each row is stored with its hash, its timestamp (`hlc`), its writer and its transaction's number (`version`).
     const isDeletion = encodedValues === undefined;
     const newHash = isDeletion ? 0n : rowHash(row.table, row.key, stamp, encodedValues);
     const metadata = { epoch: stamp.epoch, hlc: stamp.hlc, origin: writer, version: stamp.version, hash: newHash };

@@ -51,8 +51,8 @@ export type Delta =
 const PART_BYTES = 1 << 20;
 
 /**
- * Writes the changes that the database at `path` has beyond the version vector `since` to the new file `deltaPath`. It
- * reads one snapshot, and does not modify the database. It blocks, so run it in a worker thread.
+ * Writes a delta of the database at `path` to the new file `deltaPath`. `since` lists the versions in the earlier
+ * checkpoint. This reads one snapshot, and does not modify the database. It blocks, so run it in a worker thread.
  */
 export function takeDelta(path: string, since: Holdings, deltaPath: string, limits = DEFAULT_DELTA_LIMITS): Delta {
   const db = new Database(path, { readonly: true, fileMustExist: true });

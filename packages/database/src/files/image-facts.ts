@@ -21,7 +21,7 @@ export interface ImageFacts {
   readonly cluster: string;
   readonly generation: number;
   readonly schema: { readonly hash: string; readonly sql: string };
-  /** False if the replica is incomplete, which means that its rows depend on versions that it has not received. */
+  /** False while the replica is catching up, and lacks some rows until further transactions arrive. */
   readonly isWhole: boolean;
   /** The versions that the database holds of each origin, as text such as `1-40,42`. */
   readonly holdings: Readonly<Record<string, string>>;

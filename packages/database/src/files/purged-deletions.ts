@@ -1,7 +1,7 @@
 /**
- * A restore replaces the current database, and brings back the rows that were deleted since the checkpoint.
- * `salvage.ts` saves those deletions with the other lost writes. This file finds the deletions that have left no
- * record, because their tombstones were purged.
+ * A restore replaces the current database with a checkpoint (a backup), and so brings back the rows that were deleted
+ * since. Those deletions are saved first, so that an operator can repeat them. Most are known from their tombstones,
+ * but old tombstones are purged. This file finds the deletions that have left no such record.
  *
  * It compares the two databases. If the restored database has a row, and the current database once applied the version
  * (transaction) that wrote it but now has neither the row nor a tombstone, then the row was deleted.

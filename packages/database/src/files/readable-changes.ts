@@ -1,5 +1,7 @@
 /**
- * Reads as many transactions as possible from a database that may be damaged, so that `salvage.ts` can save their rows.
+ * Before a restore replaces a database, the writes that would be lost are saved. That database may be damaged, so this
+ * file reads as many of its transactions as possible.
+ *
  * If reading a range of versions (transaction numbers) fails, each half is tried separately. For example, if version 3
  * is damaged, 1-4 splits into 1-2 and 3-4, and the latter into 3 and 4. Only version 3 is then reported and skipped.
  */

@@ -3,9 +3,11 @@
  * deletion becomes one line of JSON, which an operator can read, or write back with `patina salvage replay`. The old
  * database is about to be replaced, so everything that can be read from it is saved.
  *
- * Each origin (writer) numbers its transactions, and a version vector lists the numbers that a database has. If the
- * checkpoint has an origin's versions 1-40 and the old database 1-55, the rows of 41-55 are "beyond" the checkpoint.
- * Those rows are saved first. Then follow the deletions of which the old database no longer has a record (a tombstone).
+ * Each origin (writer) numbers its transactions (versions). If the checkpoint has an origin's versions 1-40 and the old
+ * database 1-55, the rows of 41-55 are "beyond" the checkpoint. Those rows are saved first. Then follow the deletions
+ * of which the old database no longer has a record (a tombstone).
+ *
+ * In all functions, `path` is the old database, and `since` lists the versions that the checkpoint has.
  */
 import { closeSync, fsyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { heldVersions, type Holdings, MalformedError, NO_HOLDING } from "@patina/base";
@@ -43,8 +45,8 @@ export interface SalvageOptions {
 }
 
 /**
- * Writes the rows that `path` has beyond the version vector `since` to the file `toPath`, and returns their number. If
- * this is interrupted, `toPath` is either complete or unchanged.
+ * Writes the lost rows to the file `toPath`, and returns their number. If this is interrupted, `toPath` is either
+ * complete or unchanged.
  */
 export function salvage(path: string, since: Holdings, toPath: string, options: SalvageOptions = {}): number {
   const part = `${toPath}.part`;
@@ -111,7 +113,7 @@ function missingRowTest(db: Database): IsLost {
   };
 }
 
-/** Calls `take` with each batch of rows that `path` has beyond the version vector `since`. */
+/** Calls `take` with each batch of rows beyond the checkpoint. */
 function forEachLostBatch(
   path: string,
   since: Holdings,

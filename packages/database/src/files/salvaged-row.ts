@@ -19,6 +19,7 @@ export interface SalvagedRow {
   readonly deleted: boolean;
   /** The writer's node and database id, 48 hex digits. */
   readonly origin: string;
+  /** The transaction's number among those of its writer. */
   readonly version: number;
   /** The time by the writer's clock, in ISO 8601. */
   readonly at: string;

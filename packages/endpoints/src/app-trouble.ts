@@ -18,7 +18,7 @@ export class AppTrouble {
   add(region: RegionMachines, rules: EndpointRules): void {
     for (const row of region.instances) {
       if (this.#withAddress === "passing") return;
-      const health = troubleOf(region, row, rules);
+      const health = troubleOf(region, row, rules); // Undefined for a machine that was stopped on purpose.
       if (hasAddressValue(row, rules)) this.#withAddress = health ?? this.#withAddress;
       else if (this.#withoutAddress !== "passing") this.#withoutAddress = health ?? this.#withoutAddress;
     }

@@ -1,8 +1,9 @@
 /**
- * Decides which running workers are unconfirmed, meaning that this agent cannot be sure that it has their current rows.
- * A worker can be `late` (its changes are overdue), `returning` (it was declared dead, and its changes have not arrived
- * since) or `flapping` (it keeps losing contact). Endpoint lists then prefer the machines of other workers in the same
- * region. The decision changes no host's state, and is not stored. Design decision 96 gives the reasons.
+ * A worker can be running while its changes fail to reach this agent, so that our rows may list machines which have
+ * stopped. Such a worker is _unconfirmed_, and endpoint lists prefer the machines of other workers in its region.
+ *
+ * This file finds those workers. One can be `late` (its changes are overdue), `returning` (it was declared dead, and
+ * its changes have not arrived since) or `flapping` (it keeps losing contact). The result is not stored.
  */
 import { isUpFor } from "@patina/base";
 import type { Unconfirmed } from "./out.js";
@@ -57,6 +58,7 @@ export class Confirmation {
     const hasTroubleNow = isLate || state === "dead";
     if (!hasTroubleNow && earlierTrouble === undefined) return undefined;
 
+    // `boot` changes when the peer restarts. `forBoot` then forgets the lag and the flapping of the old process.
     const trouble = earlierTrouble?.forBoot(boot) ?? new PeerTrouble(boot);
     const cause = trouble.update(peer, observer, nowMs);
     if (trouble.isOver) this.#troubles.delete(node);

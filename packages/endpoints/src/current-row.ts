@@ -12,7 +12,10 @@ import { homeOf, isSameLife as isSameMachine, originOf as regionOfCreation, type
 import type { RegionMachines } from "./region-machines.js";
 import { isLastSurvivingArrival } from "./surviving-arrival.js";
 
-/** `notes` are all regions' notes for the id, latest first. Ids can be reused, so some may concern other machines. */
+/**
+ * `responses` hold each region's rows of the app. `notes` are all regions' notes for the id, latest first. Ids can be
+ * reused, so some notes may concern other machines.
+ */
 export function isCurrentRow(
   rowRegion: string,
   id: string,

@@ -3,6 +3,9 @@
  *
  * Say iad-3 dies at 9:00, and at 10:00 this agent loses contact with most of its region. The agent may itself be the
  * isolated one, so it keeps sending traffic to the hosts that it cannot reach. It must still leave out iad-3.
+ *
+ * An isolated agent has one more source of evidence. All isolated agents poll the routers (the global index servers),
+ * which reply with the list of recent callers, the _roll_. A host on the roll is running, even if it is unreachable.
  */
 import type { HostContact } from "./host-contact.js";
 import type { ObservedHost } from "./host-states.js";
@@ -13,10 +16,7 @@ import { type Roll, ROLL_CALL } from "./roll-call.js";
 export interface Isolation {
   /** When this agent lost contact with most of its region. Undefined while it reaches at least half. */
   readonly minoritySinceMs: number | undefined;
-  /**
-   * The agents that have recently called a router (a global index server). Every isolated agent calls the routers, so a
-   * host on the roll is running, even if this agent cannot reach that host.
-   */
+  /** Undefined without a recent reply from a router. */
   readonly roll: Roll | undefined;
 }
 
@@ -28,8 +28,8 @@ const TIME_TO_JOIN_ROLL_MS = ROLL_CALL.heardMs;
 export class DownHosts {
   readonly #nodes: Set<string>;
 
-  constructor(nodes: readonly string[]) {
-    this.#nodes = new Set(nodes);
+  constructor(downBeforeRestart: readonly string[]) {
+    this.#nodes = new Set(downBeforeRestart);
   }
 
   has(node: string): boolean {

@@ -19,9 +19,9 @@ export function expiryMask(
   stored: readonly RegistrarState[],
   ticksSinceDiskFailure: number,
 ): number {
-  // The shared bit is set only after a recent disk failure. One scheduler can hold leases on most hosts, so its crash
-  // could otherwise make most hosts send a mask. When most hosts do so, peers ignore all masks, to avoid hiding the
-  // whole region's machines. They would then also ignore a host whose disk has really failed.
+  // Peers ignore all masks while most hosts send one, so that a whole region's machines are never hidden at once. The
+  // crash of one scheduler with leases on most hosts must not cause that. Only a host whose disk has really failed
+  // therefore sets the shared bit.
   const hasDiskFailedRecently = ticksSinceDiskFailure <= RECENT_FAILURE_TICKS;
   const setsSchedulersBit = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
   // `encodeLapses` ignores the names of single schedulers. Only the placeholder `SCHEDULERS` sets the shared bit.

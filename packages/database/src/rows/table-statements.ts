@@ -1,6 +1,8 @@
 /**
- * Builds the SQL statements with which `TableRows` reads and writes one table's rows by key. A row consists of its key,
- * its values and its clock columns (epoch, time, origin, version and hash). Statements are compiled on first use.
+ * Builds the SQL statements that read and write one replicated table's rows by key. They are compiled on first use.
+ *
+ * Besides its key and its values, a stored row has a "clock": five internal columns that describe its last write. They
+ * include the writer (`origin`), the writer's transaction number (`version`), and a hash of the row.
  */
 import { must } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";

@@ -9,7 +9,9 @@ import type { HashedClock } from "./row-clock.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export interface UnknownRow {
+  /** The time (`hlc`), the writer and the hash of the row's last write. */
   readonly clock: HashedClock;
+  /** The row's encoded values. */
   readonly state: Uint8Array;
 }
 

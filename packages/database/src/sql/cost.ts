@@ -3,7 +3,8 @@
  * expressions with a known bound on their time and memory may run there.
  *
  * The cost is the number of copies that the expressions can make of one value. For example, `a || a` makes two copies,
- * and `hex(a)` counts as four. Subqueries, and functions that are not listed here, cost UNBOUNDED.
+ * and `hex(a)` counts as four, because its result is longer than `a`. The lists below group SQLite's functions by this
+ * growth. Subqueries, and functions that this file does not know, cost UNBOUNDED.
  */
 import { inside, itemsOf } from "./clauses.js";
 import { foldName, isWord, nameOf, type Token } from "./tokens.js";
@@ -118,7 +119,10 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   return name === "replace" ? Math.max(1, others[1]?.length ?? 1) : 1;
 }
 
-/** Returns the normalised name of the column or parameter at this token, or undefined for any other token. */
+/**
+ * Returns the name under which the mentions of a column or parameter are added up, so that `a`, `"A"` and `t.a` all
+ * count towards `a`. Returns undefined for any other token.
+ */
 function valueNamedAt(tokens: Tokens, at: number): string | undefined {
   const [before, token, next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
   // Each plain `?` is a different value, so there is nothing to add up. `?01` and `?1` are the same parameter.

@@ -1,6 +1,6 @@
 /**
- * Prevents clients from reading the token table through SQL. Listing tokens requires the permission `operate`, so the
- * queries and live queries of all other clients are checked here before they run.
+ * Prevents clients from reading the table of API tokens through SQL. Listing them requires the permission `operate`, so
+ * the queries of all other clients are checked here before they run. (The type `Token` is a token of SQL text.)
  */
 import { AppError } from "@patina/base";
 import { RESERVED_PREFIX } from "./reserved.js";

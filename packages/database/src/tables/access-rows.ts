@@ -1,7 +1,10 @@
 /**
  * Reads access-control records, such as revocations and join tokens, and builds the writes that store or delete them.
- * These records share the replicated token table, where the column `hash` holds their details as JSON. Each function
- * takes one of the kinds that `records/access-records.ts` declares.
+ * They share the replicated table of API tokens, which earlier releases already know. For example, a revocation has the
+ * `id` "revoked:<credential>", and the column `hash` holds its details as JSON.
+ *
+ * Each function takes a kind of record. The kind's `key` is the template of its ids, whose placeholders are filled with
+ * `parts`. The kind's `details` encodes and decodes the JSON.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
 import { ACCESS_RECORDS, type AccessKind } from "../records/access-records.js";
@@ -23,15 +26,15 @@ export function readRecord<T>(
   return row && details.decode(String(row[0]));
 }
 
-/** Lists the records whose keys begin with the parts `first`. `details` is undefined for a malformed record. */
+/** Lists the records whose keys begin with `leadingParts`. `details` is undefined for a malformed record. */
 export function readRecords<T>(
   database: Reader,
   { table, key, details }: AccessKind<T>,
-  ...first: readonly string[]
+  ...leadingParts: readonly string[]
 ): { readonly parts: readonly string[]; readonly details: T | undefined }[] {
   const rows = database.read(
     `SELECT id, hash FROM ${rowsTable(table)} WHERE id > ? AND id < ?`,
-    key.boundsOf(...first),
+    key.boundsOf(...leadingParts),
   );
   return rows.flatMap(([id, text]) => {
     const parts = key.partsIn(String(id));

@@ -1,7 +1,7 @@
 /**
  * Works out what the author of a schema meant by a column's declared type, and warns if SQLite will behave differently.
  * SQLite only looks for a few substrings in a type's name, so it treats STRING, UUID and JSON as numeric, and POINT as
- * an integer. The resulting kind decides how users' values for the column are validated (see `column-value.ts`).
+ * an integer. The resulting kind decides how users' values for the column are validated.
  */
 import type { Column } from "./column-schema.js";
 

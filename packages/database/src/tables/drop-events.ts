@@ -3,8 +3,11 @@
  * `patina schema drop machines.note`, every agent must erase the values written before the drop, but keep those of a
  * later column with the same name.
  *
- * The schema table has a row for each schema version, which lists the names dropped so far. This release also adds a
- * row for each event, called a record. Earlier releases do not, so their events are inferred from the versions' lists.
+ * The events come from two kinds of rows in the replicated schema table:
+ *
+ * - A _record_ states one event directly. Earlier releases write no records.
+ * - A _version_ of the schema lists the names that are currently dropped. Comparing the lists of successive versions
+ *   reveals the events that have no record.
  */
 import type { Hlc } from "@patina/base";
 
@@ -71,8 +74,8 @@ interface DropInForce {
  */
 function eventIfDropEnds(name: string, drop: DropInForce, { listed, sql, hlc }: SchemaRow): DropEvent | undefined {
   if (listed.has(name)) return undefined;
-  // A drop without a record has no event yet, so a single event must cover both versions. A "dropped" event at the time
-  // of version 8 erases every value written until then, and the new `note` starts out empty.
+  // A "dropped" event means "erase the values older than this". Without a record, the drop is dated at version 8 rather
+  // than 5, so that a `note` which version 8 brings back starts out empty.
   if (!drop.hasRecord) return { kind: "dropped", name, hlc };
   // The record supplies the "dropped" event. Add an "added" event only if version 8 really defines `note` again.
   return usesName(sql, name) ? { kind: "added", name, hlc } : undefined;

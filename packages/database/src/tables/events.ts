@@ -1,8 +1,11 @@
 /**
- * Reads and writes the cluster's event log, which records who performed which operation. An event has one row for the
- * operation's start and one for its outcome, both stored in the replicated members table. If several agents serve the
- * same operation, they write the same rows. Each kind of outcome has a separate row, so a late failure never replaces a
- * success.
+ * Reads and writes the cluster's audit log, in which each event says who performed an operation, such as a drain.
+ *
+ * An event has a row for the operation's start, and one for its outcome. Several agents may serve the same operation
+ * and write the same rows, so each kind of outcome has its own row: a late failure must not overwrite a success.
+ *
+ * The rows are stored in the members table, because every release replicates that table. Its column `node` holds the
+ * row's id, such as `event/<key>`, and its column `db` holds the details as JSON.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
 import { eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";
@@ -51,10 +54,8 @@ export interface EventFilter {
 
 export type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
 
-// Events borrow two columns of the members table. `node` holds the row's id, such as `event/<key>`. `db` holds the
-// details as JSON, and `field("by")` is the SQL that reads one detail.
-//
-// For each kind of row below, `key.of(…)` builds an id, and `key.sql` is the SQL condition that matches all its ids.
+// For each kind of row, `key.of(…)` builds an id, and `key.sql` is the SQL condition that matches all such ids.
+// `field("by")` is the SQL that reads one detail from a row's JSON.
 const { event: START, eventEnd: END, outage: OUTAGE } = MEMBER_RECORDS;
 const TABLE = rowsTable(MEMBERS_TABLE_NAME);
 const FROM_STARTS = `FROM ${TABLE} WHERE ${START.key.sql}`;

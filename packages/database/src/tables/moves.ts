@@ -22,6 +22,7 @@ export const MOVES_TABLE: TableSchema = parseSystemTable(
       PRIMARY KEY (tbl, id))`,
 );
 
+/** A machine's note, such as "leaving for fra", "gone to fra" or "here, from iad". */
 export interface StoredMove extends StoredNote {
   readonly table: string;
   /** The machine's key as text. */

@@ -63,7 +63,7 @@ export function dropVersion(
       hint: "Leave it hidden: it only takes disk space.",
     });
   }
-  // A name that was dropped before now appears twice. That is how `drop-records.ts` recognises it as dropped again.
+  // If `latest` already lists a name, it now appears twice. The commit uses that to tell a new drop from the old one.
   const dropped = [...latest.dropped, ...new Set(names)];
   return { version: latest.version + 1, sql: latest.sql, author, dropped };
 }

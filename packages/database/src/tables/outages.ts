@@ -1,7 +1,6 @@
 /**
- * Reads and writes the records of outages, which say when workers or regions went down and came back. Like events, they
- * are stored as rows of the replicated members table. This file only handles their storage; `outages.ts` in the package
- * `endpoints` decides what is recorded.
+ * Reads and writes the records of outages, which say when workers or regions went down and came back. They are stored
+ * as extra rows of the members table, which every release replicates.
  */
 import type { RowWrite } from "@patina/base";
 import type { Outage } from "@patina/endpoints";

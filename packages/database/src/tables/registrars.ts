@@ -11,7 +11,7 @@ import { rowsTable } from "./layout.js";
 import { parseSystemTable } from "./schema.js";
 import type { TableSchema } from "./table-schema.js";
 
-/** A system table, which users cannot write to. */
+/** `source` is the registrar's name, such as `docker`. `boot` is the boot id of the worker's operating system. */
 export const REGISTRARS_TABLE: TableSchema = parseSystemTable(
   `CREATE TABLE _patina_registrars (
       worker TEXT NOT NULL,

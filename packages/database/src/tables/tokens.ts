@@ -1,7 +1,7 @@
 /**
  * Defines the system table of the bearer tokens that a cluster's agents accept. The table is replicated, so a token
- * works at every agent, and revoking it takes effect everywhere. It also holds the other access-control records that
- * `records/access-records.ts` declares.
+ * works at every agent, and revoking it takes effect everywhere. It also holds other access-control records, such as
+ * revocations and join tokens.
  */
 import { rowsTable } from "./layout.js";
 import { parseSystemTable } from "./schema.js";

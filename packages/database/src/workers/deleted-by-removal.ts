@@ -11,6 +11,7 @@ import { type DropRecord, hashKey } from "./row-drop-records.js";
 interface DeletedRow {
   /** Our copy of the row, from before its deletion. */
   readonly saved: KeptRow;
+  /** The time (`hlc`) of the deletion, if its tombstone still exists. */
   readonly tombstone: Clock | undefined;
   /** False if, for example, an earlier host with our worker's name wrote the row. */
   readonly isFromThisHost: boolean;

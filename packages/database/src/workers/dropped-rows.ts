@@ -44,9 +44,8 @@ export class DroppedRows {
   }
 
   /**
-   * Returns one transaction's writes: a drop record, and the deletions of these rows. Commit them before the next call.
-   * The record's key contains the number of this database's latest transaction, so two calls without a commit in
-   * between would use the same key.
+   * Step 1, on the agent that deletes the rows. Returns one transaction's writes: a drop record, and the deletions.
+   * Commit them before the next call, because only the number of the latest transaction makes the record's key unique.
    */
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
@@ -65,8 +64,8 @@ export class DroppedRows {
   }
 
   /**
-   * Examines the next batch of saved rows, and returns a write for each row that must come back. It discards the copies
-   * of rows that must not come back. `hasMore` is false after the last batch. Throws `store-busy` or `store-failed`.
+   * Step 3, on the host that has returned. Examines the next batch of saved rows, and returns a write for each row that
+   * must come back. `hasMore` is false after the last batch. Throws `store-busy` or `store-failed`.
    */
   nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
     const { plain: db, guard } = this.#context;

@@ -5,8 +5,8 @@
  *   10:05   its machine m1 starts on this host, which writes m1's row
  *   10:10   iad-1 still runs, and writes m1's row too
  *
- * When iad-1 reconnects, its write replaces ours, although m1 now runs here. `RewritePolicy` asks this file whether
- * that has happened, and then restores our row from a saved copy. An `hlc` is the timestamp of a write.
+ * When iad-1 reconnects, its write replaces ours, although m1 now runs here. If that has happened, the caller restores
+ * our row from a saved copy. An `hlc` is the timestamp of a write.
  */
 import { originNode } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -61,7 +61,7 @@ export function isLateWriteOfRemovedHost(
   // with our worker's name, it then rightly regains its machines together with the name.
   if (writerName === owners.self.worker) return false;
   const isDeleted = tableRows.tombstone(saved.key) !== undefined;
-  if (isDeleted) return false; // `RewritePolicy` has a separate rule for deletions.
+  if (isDeleted) return false; // After an automatic removal, only an overwrite counts as a late write.
 
   // Each automatic removal leaves a record of the removed nodes, and of the hashes of the keys that it deleted.
   const automaticRemovals = dropRecordsOfWorker(db, writerName);

@@ -1,7 +1,11 @@
 /**
- * Decides whether this host writes back a row that another member has deleted or overwritten. The host saved a copy of
- * the row when that change arrived. Most changes stand, such as a user's deletion. Only two are undone: a write by a
- * host that had already been removed, and a deletion that was part of a host's automatic removal.
+ * Keeps this host's running machines registered after a network partition. When another member's change deletes or
+ * overwrites one of our rows, we save a copy of the row. This file decides whether to write that copy back.
+ *
+ * Most changes stand, such as a user's deletion. Only two are undone:
+ *
+ * - A host that had already been removed from the region has overwritten the row.
+ * - The region gave up on an unreachable host, usually this one, and deleted its rows (an "automatic removal").
  */
 import { holds, type RowWrite } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -22,6 +26,7 @@ type Decision = RowWrite | "wait" | "forget";
 
 interface LostRow {
   readonly tableRows: TableRows;
+  /** Our copy of the row, from before the other member's change. */
   readonly saved: KeptRow;
   readonly isFromThisHost: boolean;
   /** The time (`hlc`) and the writer (`origin`) of the row's deletion, if any. */

@@ -25,7 +25,7 @@ export function dropRecordsOfWorker(db: Database, worker: string): DropRecord[] 
   return selectRecords(db, "worker = ?", worker);
 }
 
-/** Includes `since` itself. A drop can have the same time as the write that it replaces, as the writer breaks ties. */
+/** Includes `since` itself, because a deletion can win against a write with the same timestamp. */
 export function dropRecordsSince(db: Database, since: Hlc): DropRecord[] {
   return selectRecords(db, "_patina_hlc >= ?", since);
 }

@@ -1,10 +1,11 @@
 /**
- * Saves copies of a host's rows from its `former` database, which a restore is about to replace.
+ * Keeps a running host's machines from being lost in a restore. For example:
  *
- * When a region automatically removes a host, it deletes ("drops") the host's rows, and lists them in a drop record. A
- * host that is still alive saves a copy of each row as the deletion arrives, and later writes the row back. If the
- * restored checkpoint already contains the drop, no deletion ever arrives. This file therefore saves the copies in the
- * `restored` database.
+ * 1. iad-2 is cut off for days. The region deletes ("drops") its rows, and lists their keys in a drop record.
+ * 2. The region is restored from a backup that was taken after the drop.
+ * 3. iad-2 reconnects, and replaces its `former` database, which still has the rows, with the `restored` one.
+ *
+ * In step 3, this file saves a copy of each dropped row in the restored database. iad-2 later writes the copies back.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -30,9 +31,7 @@ export function saveFormerRows(former: Database, restored: DatabaseContext, work
       keep(restoredDb, {
         table: table.name,
         key,
-        // A placeholder. The epoch (the count of owner changes) matters only if the drop record names another host. A
-        // row from a replaced database never comes back in that case.
-        epoch: 0,
+        epoch: 0, // The count of the row's owner changes, which has no effect on copies from a replaced database.
         // A copy is written back only if it is older than the drop. But an isolated host may have written the row at
         // 11:00, unaware of the drop at 10:00. The restore has reverted that write, so date the copy just before 10:00.
         hlc: hlc < record.hlc ? hlc : record.hlc - 1n,

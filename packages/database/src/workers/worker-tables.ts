@@ -1,6 +1,6 @@
 /**
- * Searches the tables whose rows belong to workers: every table with an owner column, and every app table with a worker
- * column. In both cases, `workerColumn` names that column.
+ * Searches the users' tables for rows that belong to workers, for example to delete a removed worker's machines. A
+ * table's `workerColumn` is the column that names each row's worker. Tables without such a column are skipped.
  */
 import type { Hlc, RowWrite, SqlValue } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";

@@ -26,6 +26,7 @@ export function authorizeRow(rules: RowRules, db: Database, row: PendingRow, wal
   const needsMoveCheck = isCreation(row) && claim !== "for-this-worker";
   if (needsMoveCheck) moves.assertHere(tableRows.table.name, key, tableRows.appOf(key, values) ?? "", wallMs);
   const withoutDroppedColumns = dropped.removeFrom(row);
+  // Both calls below enforce the ownership rules, and add any change of owner to the row's metadata.
   if (claim === "for-other-worker") return claimForOther(owners, db, withoutDroppedColumns);
   return owners.authorize(db, withoutDroppedColumns);
 }

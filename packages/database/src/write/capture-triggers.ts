@@ -1,12 +1,11 @@
 /**
- * Creates the TEMP triggers through which `Capture` learns which rows a user's SQL touches. Every trigger calls one SQL
- * function, whose arguments form an event: its kind, the table's index, the row's key, and any details. For example:
+ * To replicate a user's SQL, the agent must know which rows it touches. This file creates TEMP triggers that report
+ * them. Each trigger passes an event to one SQL function: its kind, the table's index, the row's key, and any details.
  *
  *   CREATE TEMP TRIGGER … AFTER INSERT ON … BEGIN SELECT _patina_touch(0, 3, NEW."id"); END
  *
- * An updated row still has its old clock (timestamp and hash), because users' SQL cannot set those columns. The
- * triggers therefore report the clock only when a row leaves its key, through a DELETE or an UPDATE of the key. They
- * also report the hidden columns then, because a REPLACE deletes the row and inserts it again without them.
+ * The details preserve what the SQL destroys. A DELETE or REPLACE loses the row's clock (its timestamp and hash), and
+ * its hidden columns (those that have left the schema but keep their data). An UPDATE cannot set either of them.
  */
 import type { Database } from "@patina/sqlite";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
@@ -64,7 +63,7 @@ function keyArguments(table: Table, row: "OLD" | "NEW"): string {
   return table.key.map((name) => `${row}.${quoteName(name)}`).join(", ");
 }
 
-/** `touched-rows.ts` reads these arguments by position. */
+/** The order matters, because events are decoded by position. */
 function goneArguments(table: Table, ownerColumn: string | undefined): string {
   const clock = CLOCK_COLUMNS.map((name) => `OLD.${name}`);
   const hidden = table.values.filter(({ isHidden }) => isHidden).map(({ column }) => oldValue(column));

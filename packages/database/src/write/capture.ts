@@ -1,6 +1,6 @@
 /**
  * Finds out which rows a user's SQL touches, so that those rows can be given timestamps and replicated. It also rejects
- * an insert for which SQLite generates the key.
+ * an insert that leaves its INTEGER PRIMARY KEY to SQLite, because two nodes could generate the same key.
  *
  * TEMP triggers report each touched key. Such triggers belong to one connection, so they do not slow down object writes
  * and replicated changes, which use another connection.
@@ -106,7 +106,6 @@ export class Capture {
   }
 }
 
-/** Generated keys are rejected, because two nodes could generate the same key, and one row would replace the other. */
 function keyGenerated({ name, key }: Table): AppError {
   const [column = ""] = key;
   return new AppError("bad-request", `a row of ${name} has no ${column}`, {

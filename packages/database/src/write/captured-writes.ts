@@ -1,7 +1,7 @@
 /**
  * Runs a user's SQL statements, and works out which rows they have changed. Triggers (`Capture`) report the touched
  * keys, and each of those rows is then read once and compared with its previous hash. Rows that really changed are
- * returned as pending rows, which `LocalWriter` turns into a replicated change.
+ * returned as pending rows, which the caller gives a timestamp and replicates.
  */
 import { AppError, type Statement } from "@patina/base";
 import type { Capture } from "./capture.js";
@@ -33,6 +33,7 @@ export class CapturedWrites {
   readonly #statements: StatementCache;
   readonly #rowReader: TouchedRowReader;
 
+  /** `needsStamp` selects the touched rows that must be returned even if their values have not changed. */
   constructor(
     capture: Capture,
     statements: StatementCache,

@@ -1,14 +1,15 @@
 /**
- * Builds SQL expressions for the sizes of a row's values, such as `octet_length("a")`, with which `counting-sql.ts`
- * measures a statement's cost. SQLite knows a stored value's length without reading the value.
+ * A user's SQL write may process only a limited number of bytes on the agent's main thread. To count them, the agent
+ * adds expressions such as `octet_length("a")` to the statement. This file builds one for each column. They are cheap,
+ * because SQLite knows a stored value's length without reading the value.
  */
 import { foldName, nameOf, quoteName, type Token } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
 
 export interface ColumnLengths {
-  /** An expression for each column that the statement names. */
+  /** An expression for each column that the statement names, and so may copy several times. */
   readonly named: readonly string[];
-  /** The same for all other columns. */
+  /** The same for all other columns, which an UPDATE copies once when it writes the row again. */
   readonly others: readonly string[];
 }
 

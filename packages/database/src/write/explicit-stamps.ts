@@ -1,6 +1,7 @@
 /**
- * The rules for an object write that brings its own timestamp (`stamp`), as a row of the global index does. Suppose
- * that the row was last written or deleted at time 10:
+ * A write normally gets its timestamp from the agent's clock, but may bring its own (`stamp`). For example, a region
+ * publishes its apps to the global index with its own timestamps, so that a delayed update cannot undo a later one.
+ * This file compares such a timestamp with the row's. Suppose that the row was last written or deleted at time 10:
  *
  *   stamp 9    the write is skipped
  *   stamp 10   the write is a repair: if its values differ, it is stored at 11, so that it wins everywhere

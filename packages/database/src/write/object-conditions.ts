@@ -1,4 +1,7 @@
-/** Checks conditional writes of objects. A condition tests the row's existence, or its tag, which is like an ETag. */
+/**
+ * Checks compare-and-set writes. A client can require that a row is absent, that it exists, or that it still has the
+ * version tag (like an ETag) which the client has read. The tag is derived from the row's last write, its `clock`.
+ */
 import type { Origins } from "../log/origins.js";
 import type { StoredRow } from "../rows/rows.js";
 import { checkCondition, tagAt } from "./object.js";

@@ -1,7 +1,7 @@
 /**
- * Finds the row that each object of a write is about, called its target, for `ObjectWrites`. This checks the object's
- * table and column names, and converts its key to the form that SQLite stores. For example, `{ id: 5 }` and
- * `{ id: "5" }` have the same target if `id` is a TEXT column.
+ * Instead of SQL, a client can send whole rows as objects, such as `{ id: "web-1", app: "web" }`. This file finds the
+ * row that each object writes, called its target. It checks the table and column names, and converts the key to the
+ * form that SQLite stores. For example, `{ id: 5 }` and `{ id: "5" }` have the same target if `id` is a TEXT column.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
 import { columnUnknown, keyMissing, tableNamed } from "./object.js";

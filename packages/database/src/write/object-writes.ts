@@ -1,7 +1,7 @@
 /**
  * Prepares local writes of whole objects, which give a row as column names and values instead of SQL. The keys are
  * known in advance, so no triggers are needed to find the affected rows. Each row is read once and compared with the
- * object. Only rows that change are passed on to `LocalWriter`, which stores and replicates them.
+ * object. Only rows that change are returned, as "pending" rows for the caller to store and replicate.
  *
  * A write may bring an explicit timestamp (`stamp`). For example, a region publishes its apps to the global index with
  * its own timestamps, so that a delayed update cannot undo a later one.
@@ -22,7 +22,10 @@ const NO_EXPLICIT_TIME = { hlc: undefined, isLaterThanRow: false } as const;
 export class ObjectWrites {
   readonly #clock: HlcClock;
   readonly #origins: Origins;
-  /** Tells whether a row is another host's with our worker name. Even an identical write must take that row over. */
+  /**
+   * Whether a row needs a new timestamp even if its values stay the same. A host that replaces another under the same
+   * worker name takes over the old host's rows by writing them again.
+   */
   readonly #needsStamp: NeedsStamp;
 
   constructor(clock: HlcClock, origins: Origins, needsStamp: NeedsStamp) {
@@ -68,7 +71,7 @@ export class ObjectWrites {
     // Advance the local clock, so that a later write without an explicit timestamp still wins against this one.
     if (explicitTime.hlc !== undefined) this.#clock.observe(explicitTime.hlc);
 
-    // 3. Work out the new values, and describe the change for `LocalWriter`.
+    // 3. Work out the new values, and describe the change.
     const after = this.#valuesAfter(target, current, lastWrite, explicitTime.isLaterThanRow);
     if (after === undefined) return undefined;
     return {

@@ -1,6 +1,8 @@
 /**
- * Reconstructs a row's metadata from before a user's SQL changed it. Triggers have saved in `touched` whatever the SQL
- * may have overwritten. Everything else can still be read from the row itself.
+ * The agent examines a row only after a user's SQL has changed it, but needs three facts from before: the old hash, to
+ * detect a change; the old owner, to authorise the write; and the old app, which the write also affects.
+ *
+ * Triggers have saved in `touched` whatever the SQL may have overwritten. The rest is still in the row itself.
  */
 import type { HashedClock } from "../rows/row-clock.js";
 import type { StoredRow, TableRows } from "../rows/rows.js";
@@ -25,7 +27,8 @@ export function rowBeforeSql(
   const unknownRow = rowNow?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
   const clock = previousClock(touched, rowNow) ?? unknownRow?.clock;
 
-  // Prefer the app and the owner that a trigger has saved. If no trigger saved a value, the SQL left that value alone.
+  // `appBefore` is undefined if the SQL left the app alone, and `{ app: undefined }` if the row had no app before. The
+  // same holds for `ownerBefore`.
   const app = appBefore === undefined ? rows.appOf(key, rowNow?.values) : appBefore.app;
   const storedOwner = unknownRow === undefined ? rows.ownerOf(rowNow?.values) : rows.ownerOfUnknown(unknownRow);
   const owner = ownerBefore === undefined ? storedOwner : ownerBefore.owner;

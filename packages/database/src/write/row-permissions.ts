@@ -1,6 +1,8 @@
 /**
- * Helps to authorise the rows of a local write. It handles _claims_, which are writes that take a row over from another
- * worker, and checks that the caller's token covers each row's app.
+ * Applies two separate rules about who may write a row:
+ *
+ * - A row that a worker owns can be written by another worker only through a _claim_, which takes the row over.
+ * - A token that is restricted to certain apps can write only the rows of those apps.
  *
  * In a `PendingRow`, `rows` gives access to the table, and `values` are the new values, or undefined for a deletion.
  */

@@ -1,6 +1,8 @@
 /**
- * Runs the SQL statements that store one row of a local write, for `VersionWriter`. If the write came from a user's
- * SQL, the table already has the result, and only Patina's metadata (`clock`) is missing. `todo` says what is left.
+ * Stores one row of a local write in its table (`rows`), with the timestamp that replication needs (`clock`).
+ *
+ * `todo` says how much work is left. A row that a client sent as an object must normally still be inserted, updated or
+ * deleted. If the client sent SQL, the table already has the result, and only the timestamp is missing.
  */
 import type { SqlValue } from "@patina/base";
 import type { PendingRow } from "../rows/pending-row.js";

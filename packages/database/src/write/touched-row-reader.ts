@@ -17,7 +17,10 @@ import type { TouchedRow } from "./touched-rows.js";
 export class TouchedRowReader {
   readonly #origins: Pick<Origins, "originOf">;
   readonly #tables: ReadonlyMap<string, TableRows>;
-  /** Tells whether a row is another host's with our worker name. Even an identical write must take that row over. */
+  /**
+   * Whether a row needs a new timestamp even if its values stay the same. A host that replaces another under the same
+   * worker name takes over the old host's rows by writing them again.
+   */
   readonly #needsStamp: NeedsStamp;
 
   constructor(origins: Pick<Origins, "originOf">, tables: ReadonlyMap<string, TableRows>, needsStamp: NeedsStamp) {

@@ -1,5 +1,5 @@
 /**
- * Reduces the events that triggers have reported during a user's SQL to one entry for each touched key, for `Capture`.
+ * Reduces the events that triggers have reported during a user's SQL to one entry for each touched key.
  * An entry keeps those facts about the row before the transaction that the table no longer shows. For example, if the
  * SQL changes a row's app from `a` to `b` and then to `c`, the entry remembers `a`.
  *

@@ -1,6 +1,7 @@
 /**
- * Sets up the recording of changed rows for `TrialRunner`, which runs users' SQL in a separate process and then rolls
- * it back. That process shares only the database file with the agent, so the schema is read from the file.
+ * A user's SQL write that is too costly for the agent's main thread gets a trial run in a separate process. The trial
+ * records the changed rows and rolls back, and the agent then writes those rows by key. This file sets up the
+ * recording. The process shares only the database file with the agent, so the schema is read from the file.
  */
 import type { Database } from "@patina/sqlite";
 import type { NeedsStamp } from "../rows/pending-row.js";

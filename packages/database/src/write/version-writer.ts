@@ -1,5 +1,5 @@
 /**
- * Stores a local write that `WriteRunner` has authorised, and returns it as a change to send to peers. Each database
+ * Stores a local write that has passed all its checks, and returns it as a change to send to peers. Each database
  * has a writer id, its "origin", and numbers its writes 1, 2, 3 and so on. That number is the write's "version".
  */
 import { type Change, type Hlc, type HlcClock, type OriginId, Ranges } from "@patina/base";

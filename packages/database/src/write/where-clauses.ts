@@ -1,4 +1,7 @@
-/** Locates the WHERE clauses of a user's SQL write, so that `counting-sql.ts` can add conditions to them. */
+/**
+ * Locates the WHERE clauses of a user's SQL write. The agent extends them with conditions that count the visited rows,
+ * so that it can abort a statement which would block its main thread.
+ */
 import { isWord, type Token } from "../sql/tokens.js";
 
 interface WhereClause {

@@ -1,6 +1,6 @@
 /**
- * Stores one row of a local write for `VersionWriter`, together with the metadata that replication needs: who wrote the
- * row, when, and its hash. A deleted row leaves a tombstone instead.
+ * Stores one row that a client of this agent has written, with the metadata that replication needs: who wrote the row,
+ * when, and its hash. A deleted row leaves a tombstone instead.
  */
 import type { Hlc, OriginId } from "@patina/base";
 import type { PendingRow } from "../rows/pending-row.js";

@@ -39,7 +39,10 @@ export class AntiEntropy {
     return this.#rng.between(this.#config.syncIntervalMinMs, this.#config.syncIntervalMaxMs);
   }
 
-  /** Counts a round, and returns whether to skip it because the cluster has been idle for a long time. */
+  /**
+   * Counts a round, and returns whether to skip it because the cluster has been idle for a long time. `hasNews` ends
+   * the idle period, for example after a new version or a difference from a peer.
+   */
   skipsRound(hasNews: boolean): boolean {
     const { quietAfterRounds, quietRoundsPerSync } = this.#config;
     const isQuiet = !hasNews && this.#round === undefined;

@@ -52,6 +52,7 @@ export class BufferPool {
     let accepted = allEmpties.takeSpans(spansAllowed);
     if (accepted.spanCount < allEmpties.spanCount) this.#dropped++;
 
+    // The span with `nextVersion` is accepted even beyond the limit.
     const nextSpan = versions.spans.find(([low, high]) => low <= nextVersion && nextVersion <= high);
     if (nextSpan !== undefined) {
       const [, high] = nextSpan;

@@ -1,7 +1,8 @@
 /**
- * Writes and reads the compound fields of replication frames, for `frame-codec.ts`. A list is encoded as its length,
- * followed by its items. The bytes come from a peer, so every reader limits the lengths that it accepts, and throws
- * `MalformedError` beyond them. An origin is a database that writes, and a version is one of its transactions.
+ * Writes and reads the compound fields of the binary messages (frames) with which agents replicate their database. A
+ * list is encoded as its length, followed by its items. The bytes come from a peer, so every reader limits the lengths
+ * that it accepts, and throws `MalformedError` beyond them. An origin is a database that writes, and a version is one
+ * of its numbered transactions.
  */
 import {
   type ByteReader,
@@ -26,9 +27,7 @@ import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, ProcessSta
 
 const NAME_BYTES_MAX = 256;
 const ADDRESS_BYTES_MAX = 256;
-/**
- * The maximum number of nodes in a `reach-want`. Only clusters that are small enough for a full mesh send that frame.
- */
+/** The most nodes in the question "Can you reach these nodes?". Only small, fully connected clusters ask it. */
 const NODES_MAX = 1024;
 export const CURSOR_BYTES_MAX = 2 << 20;
 /** Far above the size limit of a transaction. The database validates the content of a change. */
@@ -45,7 +44,10 @@ export function readHello(reader: ByteReader): Frame {
   return { kind: "hello", protocol, cluster, node: reader.hex(NODE_ID_LENGTH) };
 }
 
-/** A piece is one page of a snapshot of all rows, between the cursors `after` and `next`. */
+/**
+ * A piece is one page of a snapshot of all rows, between the cursors `after` and `next`. It also lists the sender's
+ * versions (`holdings`), and the later versions that may have overwritten their rows (`dependencies`).
+ */
 export function writePiece(writer: ByteWriter, piece: SnapshotPiece): ByteWriter {
   writeHoldings(writer, piece.holdings);
   writeHeads(writer, piece.dependencies);
@@ -68,6 +70,7 @@ export function readLink(reader: ByteReader): OriginLink {
   return { origin, version, chain: reader.u64() };
 }
 
+/** Identifies one run of an agent's process. `boot` grows with each restart. */
 export function writeStart(writer: ByteWriter, { boot, address }: ProcessStart): ByteWriter {
   return writer.varint(boot).text(address);
 }

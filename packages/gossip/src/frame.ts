@@ -1,9 +1,11 @@
 /**
- * The types of the frames that cluster members exchange on replication streams. PROTOCOL.md has the encoding and
- * limits.
+ * The messages (frames) with which the members of a cluster replicate their database. PROTOCOL.md has the encoding.
  *
- * An origin is a database that writes, and a version is one of its numbered transactions. `Heads` gives the latest
- * version of each origin. A frame named `x-want` requests a frame `x`.
+ * Each member's database is an "origin", and numbers its own transactions as "versions". A member pushes each new
+ * version to its peers. Pushes can get lost, so members also compare their versions, and fetch those that they lack.
+ * A member that is too far behind copies a snapshot of all rows instead.
+ *
+ * `Heads` gives the latest version of each origin. A frame named `x-want` requests a frame `x`.
  */
 import type { Change, ClusterId, Heads, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
 import type { ProtocolRange } from "./protocol-range.js";
@@ -61,8 +63,8 @@ type SnapshotFrame =
       readonly kind: "piece";
       readonly number: number;
       /**
-       * The number of an earlier piece that this piece builds on, or 0. To save space, the sender does not repeat what
-       * came with the earlier piece: the `holdings`, the unchanged `dependencies` and the `PurgeFrame`s.
+       * 0 if this piece stands alone. Otherwise it saves space by leaving out the metadata that came with piece number
+       * `previous`: the `holdings`, the unchanged `dependencies` and the `PurgeFrame`s.
        */
       readonly previous: number;
     })
@@ -116,6 +118,10 @@ export interface OriginLink {
 /**
  * The frames that measure lag. A member asks a peer for a mark, such as "my latest version is 42", and is behind until
  * it has version 42 too. `stamp` is the time of the request, which the responses echo.
+ *
+ * The responses also carry news that is unrelated to lag. Each program that registers machines holds a lease at its
+ * agent. If a lease expires while the agent cannot write, for example because its disk is full, replication cannot
+ * spread that fact. The agent reports it here instead, as a "lapse".
  */
 type LagFrame =
   /** Requests the receiver's own mark, and the marks that the receiver has collected from `nodes`. */
@@ -130,7 +136,6 @@ type LagFrame =
       readonly isStuck: boolean;
       /** The latest versions of some origins from which the sender has just received changes. */
       readonly heads: Heads;
-      /** The expired leases that the sender could not write to its database. They are unrelated to lag. */
       readonly lapses: LapseReport;
     }
   /** Follows a `mark` in a large cluster, to pass on the `lapses` of other members. */
@@ -145,10 +150,7 @@ export interface FreshnessMark {
   readonly isLate?: true;
 }
 
-/**
- * Reports an agent's lapses. Each program that registers machines holds a lease at its agent. A lapse is an expired
- * lease that the agent could not record in its database, for example because the disk is full.
- */
+/** The expired leases that an agent could not record in its database. */
 export interface LapseReport {
   /** The lapsed leases: one bit each for the Docker, file and Consul registrars, and one bit for all schedulers. */
   readonly leases: number;

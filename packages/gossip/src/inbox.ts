@@ -88,12 +88,10 @@ export class Inbox {
     return this.#pool.buffers.get(origin)?.versions ?? Ranges.empty;
   }
 
-  /**
-   * Drops the buffered versions of every origin for which `isGone` is true, but keeps the versions `except(origin)`.
-   */
-  drop(isGone: (origin: OriginId) => boolean, except: (origin: OriginId) => Ranges): void {
+  /** Discards the buffered versions of some origins, for example because their writer may have lost those versions. */
+  drop(shouldDrop: (origin: OriginId) => boolean, versionsToKeep: (origin: OriginId) => Ranges): void {
     for (const [origin, buffer] of this.#pool.buffers) {
-      if (isGone(origin)) this.#pool.update(buffer, () => buffer.keep(except(origin)));
+      if (shouldDrop(origin)) this.#pool.update(buffer, () => buffer.keep(versionsToKeep(origin)));
     }
   }
 
@@ -107,7 +105,7 @@ export class Inbox {
     const arrivals: Arrival[] = [];
     const early: Change[] = [];
     let bytes = 0;
-    let more = false;
+    let needsAnotherSlice = false;
     let waiting = this.#queuesInTurnOrder(holdings, scope);
     // Each pass gives every waiting origin one turn.
     while (waiting.length > 0) {
@@ -125,12 +123,12 @@ export class Inbox {
         // A slice fills only an origin's first gap. If the database held 1–4 and 7–9, and this turn took 5–6, then
         // version 10 waits for the next slice.
         const hasFilledGap = turn.next > queue.last;
-        if (isSliceFull || hasFilledGap) more = true;
+        if (isSliceFull || hasFilledGap) needsAnotherSlice = true;
         else nextTurns.push({ ...queue, next: turn.next });
       }
       waiting = nextTurns;
     }
-    return { arrivals, more, early };
+    return { arrivals, more: needsAnotherSlice, early };
   }
 
   /** Returns, per origin, the versions below the highest buffered version that are neither held nor buffered. */

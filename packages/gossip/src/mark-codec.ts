@@ -1,9 +1,12 @@
 /**
- * Encodes and decodes the three frames with which members measure replication lag ("Freshness" in PROTOCOL.md):
+ * Encodes and decodes the frames with which members measure replication lag ("Freshness" in PROTOCOL.md):
  *
  * - `mark-want` is the request: "What is your latest transaction, and what is the latest of each of these nodes?"
  * - `mark` is the response. It has one mark per node: "This node's latest transaction was number 42, as of 80 ms ago."
- * - `lapses` follows the response in a large cluster, and passes on other members' expired leases (see `LEASES`).
+ *
+ * The response has a second job. Each program that registers machines holds a lease at its agent. If a lease expires
+ * while the agent cannot write to its database, the agent reports that "lapse" in the flags of its `mark` frames. In a
+ * large cluster, a third frame, `lapses`, passes on the lapses of other members.
  */
 import {
   type ByteReader,
@@ -29,11 +32,7 @@ const STALE = 1;
 const STUCK = 2;
 /** The sender has just started, so it may not know all of its expired leases yet. */
 const PARTIAL = 4;
-/**
- * The four bits that report lapses. Each program that registers machines holds a lease at its agent. A lapse is an
- * expired lease that the agent could not record in its database, for example because the disk is full. The Docker, file
- * and Consul registrars have one bit each, and all schedulers share the fourth bit.
- */
+/** Which leases have lapsed: one bit each for the Docker, file and Consul registrars, and one for all schedulers. */
 const LEASES = { shift: 3, mask: 0b1111 } as const;
 
 export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter {

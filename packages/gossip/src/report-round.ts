@@ -34,9 +34,8 @@ export class ReportRound {
   noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
-    // `mine` stands in for the unlisted origins, but need not be merged for every report. It only grows, so its state
-    // at the first partial report gives the lowest `heldByAll`. Its final state gives the highest `heldByAny`, and
-    // `end` merges that state.
+    // `mine` stands in for the unlisted origins. Suppose that it grows from version 7 to 9 during the round. Only the
+    // minimum and the maximum matter, so it is merged just twice: at the first partial report (7), and in `end` (9).
     if (this.#ownHoldings === undefined) this.#mergeFullReport(mine.all());
     this.#ownHoldings = mine;
     for (const [origin, holding] of listed) {

@@ -1,7 +1,7 @@
 /**
- * Finds the stable versions (transactions), whose tombstones can safely be purged. `TombstoneGc` passes in each
- * member's report of the versions that it holds from every writer (origin). A round ends when every replica has
- * reported.
+ * A deleted row leaves a tombstone, so that an older write cannot bring the row back. This class finds the "stable"
+ * versions (numbered transactions), whose tombstones are no longer needed. Each member reports the versions that it
+ * holds from every writer (origin), and a round ends when every member has reported.
  *
  * It is not enough that all members hold a deletion. A member may have written the row before it received the deletion,
  * and that older write could bring the row back at a member that has already purged the tombstone. Causal stability

@@ -8,7 +8,7 @@ import type { Interval } from "./groups.js";
 export type PushFrame =
   /** Carries new writes. It is also used for missed writes that the receiver has requested. */
   | { readonly kind: "changes"; readonly changes: readonly Change[] }
-  /** Carries new writes, which the receiver must forward to the members within an interval of the hash space. */
+  /** In a large cluster, asks the receiver to forward new writes to the members whose ids hash into `interval`. */
   | { readonly kind: "relay"; readonly interval: Interval; readonly changes: readonly Change[] }
   /** Announces the latest version that the sender holds of each origin. */
   | { readonly kind: "heads"; readonly heads: Heads };
@@ -24,5 +24,5 @@ export type ComparisonFrame =
   | { readonly kind: "holdings"; readonly holdings: Holdings }
   /** A shorter form of that reply: only the origins that have changed recently, and a hash of all others. */
   | { readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string }
-  /** Requests the full `holdings` if `restHash` differs too. It repeats the `Report` flags of the `recent` frame. */
+  /** Requests the full `holdings` if `restHash` differs too. It echoes the flags byte of the `recent` frame. */
   | { readonly kind: "holdings-want" };

@@ -6,7 +6,8 @@
  *   in each other group. It sends a change directly to its own group, and to two contacts in each other group, which
  *   relay it within their group.
  *
- * A group misses a change only if both relays fail. The announcements in `heads.ts` then reveal the gap.
+ * A group misses a change only if both relays fail. Members also announce the numbers of their latest changes, so the
+ * group then notices the gap and requests the change.
  */
 import { hash32, type NodeId } from "@patina/base";
 import type { GossipConfig } from "./config.js";

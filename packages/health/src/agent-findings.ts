@@ -64,7 +64,10 @@ function describeUnreachable(facts: AgentFacts): StateDescription {
   return { name: "silent-agent", predicate: `does not answer${where}. ${detail}`, overrides: { ...outage, detail } };
 }
 
-/** A host that shares its name comes with a command that removes only that host, which replaces the default remedy. */
+/**
+ * The default remedy removes a worker by its name. If several hosts have had that name, the facts include a command
+ * that removes only the unreachable host, and the remedy uses that command instead.
+ */
 function outageDetails({ forMs, removal: removalCommand }: AgentFacts): Partial<FindingDetails> {
   const detail = forMs === undefined ? "" : `It has been unreachable for ${duration(forMs)}`;
   if (removalCommand === undefined) return { detail };
@@ -76,8 +79,8 @@ function durationSuffix({ forMs }: AgentFacts): string {
 }
 
 /**
- * Reports an agent that rejects the observer's credential. If all agents reject it, the credential is at fault rather
- * than the agent, unless a wrong clock is the cause.
+ * Reports an agent that rejects the observer's credential, with its reason (`refusal`). The agent is blamed only if
+ * another agent accepts the credential, or if the reason suggests a wrong clock. Otherwise the credential is at fault.
  */
 export function refusalFindings({ cluster, agents }: ClusterFacts, { name: agent, refusal }: AgentFacts): Finding[] {
   if (refusal === undefined) return [];

@@ -87,9 +87,10 @@ function remedyText(name: FindingName, cluster: string, apps: Apps): string {
 }
 
 /**
- * Says how down apps affect traffic, or returns undefined for mixed causes. Each app is counted under only one of its
- * machines' causes, so lookups may still return other, unreachable machines. The text therefore says "no healthy
- * endpoints" rather than "none".
+ * Says how down apps affect traffic. Returns undefined if some causes fail open and others do not.
+ *
+ * The second text does not claim that lookups are empty. An app is counted under one cause only, such as a failing
+ * check, and may also have a machine on an unreachable worker, which lookups still return.
  */
 function impactOfDown({ causes }: Apps): string | undefined {
   const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));

@@ -71,7 +71,7 @@ function indexFindings(findings: readonly Finding[], clusters: readonly string[]
 function findCause(finding: Finding, index: FindingIndex): Finding | undefined {
   const inSameCluster = (name: FindingName): Finding | undefined =>
     index.firstByClusterAndName.get(`${finding.cluster} ${name}`);
-  // A lost cluster has only one known cause: its agents are waiting for their data.
+  // A lost cluster has only one known cause: its agents have started empty, and are waiting to restore a backup.
   if (index.losses.includes(finding)) return inSameCluster("waiting-agents");
 
   const candidates = [findExplainingLoss(finding, index)];
@@ -83,6 +83,7 @@ function findCause(finding: Finding, index: FindingIndex): Finding | undefined {
   return candidates.find((cause) => cause !== undefined && isSevereEnough(cause));
 }
 
+/** If fra is lost, that explains both "fra-1 does not answer" and an agent in iad reporting "cannot reach fra". */
 function findExplainingLoss(finding: Finding, { losses, runningClusters }: FindingIndex): Finding | undefined {
   if (EFFECTS_IN_LOST_CLUSTER.includes(finding.name)) return losses.find(({ cluster }) => cluster === finding.cluster);
   if (finding.name === "unreachable-routers") return losses.find(({ cluster }) => cluster === GLOBAL);

@@ -25,8 +25,8 @@ export function joinEmptied(a: EmptiedApp, b: EmptiedApp): EmptiedApp {
 }
 
 /**
- * Puts the likeliest accidents first. An intended scale to zero usually stops the one machine of an app that nobody
- * asks for.
+ * Puts the likeliest accidents first: apps that clients have recently looked up (`inDemand`), and then those that lost
+ * the most machines. An intended scale to zero usually stops the one machine of an app that nobody asks for.
  */
 export function byUrgency(a: EmptiedApp, b: EmptiedApp): number {
   return (

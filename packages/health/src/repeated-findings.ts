@@ -39,7 +39,7 @@ function mergeGroup(group: Group): Finding {
   const [first] = group;
   const { name, cluster, severity, runbook } = first;
   const agentCount = group.reduce((sum, it) => sum + it.count, 0);
-  // A finding that already stands for several agents is counted, but not named.
+  // A finding's `subject` is its agent's name. One that already stands for several agents is counted, but not named.
   const agentNames = group.filter((it) => it.count === 1).map((it) => it.subject);
   const nameList = someOf(agentNames.slice(0, NAMED_MAX), agentCount);
   const { text, detail } = mergedWording(first, nameList, agentCount);

@@ -45,6 +45,7 @@ export interface Report {
     readonly agents?: number | undefined;
   }[];
   readonly checkpoints: Backup | null;
+  /** The cluster's hosts on which a router runs. */
   readonly routerHosts?: readonly string[] | undefined;
 }
 
@@ -87,7 +88,7 @@ export function factsOfReport(cluster: string, report: Report): ClusterFacts {
   // Skip `unready-agent`, because `unwell` already has those agents and their reasons.
   const notices = report.notices.filter(({ name }) => name !== "unready-agent");
   const agents = [...unhealthyAgents(report), ...notices.map(factsOfNotice)];
-  // Every supported release sends `unwell`.
+  // Every supported release sends `unwell`, so a report without it earns its sender a warning about its release.
   if (report.unwell === undefined) agents.push({ name: report.by, state: "running", reported: [oldRelease()] });
   return { cluster, agents, backup: report.checkpoints ?? undefined, routerHosts: report.routerHosts };
 }
@@ -127,6 +128,7 @@ export function factsOfRegion({ region, grade, heardAgeMs, failure, waiting, rep
 export function factsOfFleet(fleet: {
   readonly regions: readonly Overview[];
   readonly routers: Report;
+  /** The apps that are down or degraded. */
   readonly hurt?: UnhealthyApps | undefined;
 }): FleetFacts {
   return { clusters: [...fleet.regions.map(factsOfRegion), factsOfReport(GLOBAL, fleet.routers)], hurt: fleet.hurt };

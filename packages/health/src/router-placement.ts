@@ -1,7 +1,9 @@
 /**
- * Builds the warning `routers-in-one-region`, for a fleet in which the loss of one region would take all routers with
- * it. Routers do not belong to a region, so a router's location is known only if it shares a host with a worker. The
- * warning appears only if that is true of every router.
+ * Warns if all routers run in one region. Routers are the agents that index which regions run each app, so if they all
+ * run in iad and iad fails, fra can no longer find the apps in syd.
+ *
+ * Routers form a cluster of their own (`GLOBAL`), and have no region. A router's location is therefore known only if it
+ * shares a host with a region's worker. The warning appears only if every router's location is known.
  */
 import { type ClusterFacts, GLOBAL } from "./facts.js";
 import { type Finding, findingOf } from "./finding.js";

@@ -1,7 +1,7 @@
 /**
- * Checks whether a Corrosion agent has caught up with its cluster, by reading the bookkeeping tables in its database.
- * An import from Corrosion does this first. An agent that is behind lacks rows, and `--prune` would wrongly delete
- * those rows from Patina.
+ * Users who migrate from Corrosion, another system that replicates SQLite, import the database of one Corrosion agent.
+ * If that agent is behind its cluster, it lacks rows, and `--prune` would wrongly delete those rows from Patina. This
+ * file reads Corrosion's bookkeeping tables to check whether the agent has caught up.
  */
 import type { Database } from "@patina/sqlite";
 

@@ -1,8 +1,8 @@
 /**
- * Stops an import from Corrosion that would change the type of REAL values. Rows are sent as JSON, in which an agent
- * reads 1.0 as the integer 1, and infinity is sent as text. A column with a numeric type converts such values back. A
- * column without a type, or of type BLOB, would store them as they arrive, so those columns are checked before the
- * import.
+ * Stops an import from Corrosion, another system that replicates SQLite, if it would change the type of REAL values.
+ * Rows are sent as JSON, in which 1.0 arrives as the integer 1, and infinity as text. A column with a numeric type
+ * converts such values back. A column without a type, or of type BLOB, has SQLite's affinity `blob`, and would store
+ * them as they arrive. Those columns are therefore checked before the import.
  */
 import { AppError } from "@patina/base";
 import type { Database } from "@patina/sqlite";

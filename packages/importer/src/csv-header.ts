@@ -14,7 +14,7 @@ export const REPLACEMENT_CHARACTER = "\uFFFD";
 
 /**
  * Returns the columns for each field of the header. Throws if a name is unknown or repeated, or a needed one is
- * missing.
+ * missing. `names` has the table's columns, and `names.mapped` gives the field that `--map` assigns to a column.
  */
 export function matchHeader(header: CsvRecord, names: ColumnNames, { ignoreUnknown }: ReadOptions): ImportColumn[][] {
   const filledColumns = new Set<ImportColumn>();

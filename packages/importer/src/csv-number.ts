@@ -27,7 +27,7 @@ const DECIMAL_HINT = "Say how the file writes numbers: --decimal point for 1,234
 
 /**
  * Rewrites a number with a decimal point and without thousands separators. Text that is not a number is passed through
- * for `columnValue` to judge. Throws `bad-request` if the number is ambiguous or may have lost digits.
+ * for the caller to validate. Throws `bad-request` if the number is ambiguous or may have lost digits.
  */
 export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal, delimiter }: NumberStyle): string {
   const refuse = (why: string, hint: string): AppError =>

@@ -40,8 +40,8 @@ export async function* csvRows(
   };
   options.onHeader(header.bytes);
   if (titleLines.length > 0) options.onNote(`line ${header.line} names the columns; the text above it is left out`);
-  // A fully quoted header suggests an exporter that quotes everything, even NULL. Warn about the first such field,
-  // unless `--null ''` has already settled its meaning.
+  // Normally an empty field is NULL, and `""` is empty text. But a fully quoted header suggests an exporter that quotes
+  // everything, even NULL. Warn about the first `""`, unless `--null ''` has already settled its meaning.
   let shouldWarnOfEmptyText = header.fields.every(({ isQuoted }) => isQuoted) && options.null?.includes("") !== true;
   for await (const records of rows) {
     const ambiguousRecord = shouldWarnOfEmptyText

@@ -29,7 +29,8 @@ const HEADER_WITHIN = 50;
 
 /**
  * Finds the table, or throws `bad-request`. If no line has an expected name, the first line is used as the header, so
- * that the caller can report its unknown names.
+ * that the caller can report its unknown names. `start` is a preview of the file's first bytes, and `chunks` streams
+ * the whole file, including those bytes.
  */
 export function csvTable({ start, chunks }: TextStream, isExpected: (name: string) => boolean): CsvTable {
   const [best] = headerCandidates(start, isExpected).sort(bestFirst);

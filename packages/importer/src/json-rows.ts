@@ -28,6 +28,7 @@ export async function* jsonRows(
   options: ReadOptions,
 ): AsyncGenerator<readonly SourceLine[], void, void> {
   const objects = new ObjectRows(names, options);
+  // `text.start` is a preview of the input's first bytes. If it has no LF, the lines may end in a bare CR.
   const chunks = text.start.includes(LINE_FEED) ? text.chunks : withLineFeeds(text);
   const isRowList: IsRowList = (name, earlierNames) => holdsRows(name, earlierNames, names);
   if (options.format === "json" || looksLikeDocument(text, isRowList)) {
@@ -49,7 +50,10 @@ export async function* jsonRows(
   objects.noteUnusedMappings();
 }
 
-/** An array holds the rows if it has one of the usual names, unless the object around it looks like a row itself. */
+/**
+ * Tells the wrapper `{"items": […]}` from a row that happens to have an array, such as `{"id": 1, "items": […]}`. The
+ * object is a row if the table has a column with the array's name, or if a key column comes before the array.
+ */
 function holdsRows(arrayName: string, earlierNames: readonly string[], columns: ColumnNames): boolean {
   if (![...ROW_LISTS, columns.table.name].includes(arrayName)) return false;
   if (columns.find(arrayName) !== undefined) return false;

@@ -1,6 +1,7 @@
 /**
- * Describes a row that an import has rejected, with its position in the user's file. A row is rejected either by the
- * file's reader, which knows that position, or by the agent, which knows only the line number within one request.
+ * An import parses the user's file, and sends the rows to an agent in batches. A row can be rejected on either side:
+ * by the file's reader, which stores its error in `row.problem`, or by the agent, which knows only the row's line
+ * within its batch. This file describes both kinds of rejection in one form, with the position in the user's file.
  */
 import type { RejectedLine } from "@patina/api";
 import type { AppError } from "@patina/base";
@@ -23,7 +24,7 @@ function fromReaderError({ code, message, hint = "", details }: AppError): Rejec
 
 /** Returns a row's position in the file. In NDJSON, it points to the field that the agent rejected. */
 export function positionInFile({ number: line, place, source }: SourceLine, field: unknown): SourcePlace {
-  // Only the objects of a JSON document have a `place`.
+  // In a JSON document, such as an array, `number` counts objects rather than lines, and `place` has the position.
   if (place !== undefined) return place;
   if (typeof field !== "string") return { line };
   const text = Buffer.from(source).toString();

@@ -1,6 +1,6 @@
 /**
- * Decides whether a received membership datagram may be used at all. `Receiver` calls this first, so that a datagram
- * that fails any check changes no state.
+ * Cluster members detect failures by exchanging UDP datagrams (SWIM). This file decodes a received datagram, and
+ * decides whether it may be used at all. It runs first, so that a datagram that fails any check changes no state.
  */
 import { type ClusterId, MalformedError, type Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -24,6 +24,7 @@ export function readValidDatagram(bytes: Uint8Array, recipient: Recipient, now: 
 
   const { sender, messages } = datagram;
   const { self } = roster;
+  // The sender's record must not have a start time in the future, or a huge jump in its SWIM incarnation number.
   if (!roster.isPlausible(sender, now)) return "implausible";
   // `boot` grows with each start of a process. This one is still running, so a later start can only be a clone.
   const isCloneOfSelf = sender.nodeId === self.nodeId && sender.boot > self.boot;

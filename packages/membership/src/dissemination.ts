@@ -1,8 +1,8 @@
 /**
- * The queue of rumours, which are news about a member's state that the `Outbox` piggybacks on outgoing datagrams. The
- * queue holds at most one rumour per node, and prefers those that have been sent least often. The number of times that
- * each is sent grows with the logarithm of the cluster size (SWIM section 4.1). If a rumour still misses a member, the
- * comparison of member lists in `push-pull.ts` detects that.
+ * The queue of rumours, which are news such as "iad-2 is suspect" that ride along in the failure detector's datagrams.
+ * The queue holds at most one rumour per node, and prefers those that have been sent least often. The number of times
+ * that each is sent grows with the logarithm of the cluster size (SWIM section 4.1). Losing a rumour only delays the
+ * news, because members also compare their whole member lists.
  */
 import { assert, type NodeId } from "@patina/base";
 import type { MembershipConfig } from "./config.js";

@@ -89,9 +89,9 @@ export class PeriodicTasks {
   }
 
   /**
-   * Contacts one random dead or departed member, since no other message is sent to such members. A dead member may only
-   * have been unreachable. A departed member may be back with an old disk and a lower boot number, and would be ignored
-   * until it learns of that.
+   * Tells one random dead or departed member what the roster says about it, since probes and gossip skip such members.
+   * A dead member may only have been unreachable, and can then object. A departed member may have restarted from an old
+   * disk, so that its messages look older than its departure. It is ignored until it learns of that and restarts.
    */
   #reconnect(now: Now): void {
     const { config, rng, roster, outbox } = this.#components;

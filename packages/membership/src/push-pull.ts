@@ -33,6 +33,7 @@ export class PushPull {
     const { exchangeAnywayMs, exchangeIntervalMs } = this.#config;
     if (rosterHash === this.#roster.hash) return;
     if (this.#outbox.hasRumours && now.monotonicMs - this.#lastExchangeMs < exchangeAnywayMs) return;
+    // `tryAction` is a rate limit, which allows each action once per peer and interval.
     if (!this.#roster.tryAction("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
     this.#lastExchangeMs = now.monotonicMs;
     this.#sendRoster(peer.address, [{ kind: "roster-request" }], now);

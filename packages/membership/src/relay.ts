@@ -36,8 +36,8 @@ export class Relays {
   }
 
   /**
-   * Probes `target` for the member at `asker`. The request is dropped if `relaysMax` probes are running, or if the target is
-   * this node.
+   * Probes `target` for the member at `asker`. The request is dropped if `relaysMax` probes are running, or if the
+   * target is this node.
    */
   probeFor(asker: string, { seq, target, address }: PingRequest, now: Now): void {
     if (this.#relays.size >= this.#config.relaysMax || target === this.#roster.self.nodeId) return;

@@ -1,6 +1,6 @@
 /**
- * Responds to a rumour about this node itself, such as "this node is suspect". Only the node can refute such a record,
- * which it does by announcing a higher incarnation number. `MemberStateMachine` handles rumours about all other nodes.
+ * In the SWIM failure detector, members gossip claims such as "iad-2 is suspect". This file handles a claim about this
+ * node itself. Only the node can refute it, by raising the incarnation number in its own record and announcing that.
  *
  * A record's `boot` number grows with each start of the node's process, and takes precedence over the incarnation.
  */
@@ -27,7 +27,8 @@ export class SelfDefence {
     if (claim.boot > self.boot) {
       // A later start that is still alive must be a clone, and no record from this process could override it.
       if (!isGone(claim)) return false;
-      // The others ignore this process in favour of a later one that is gone. Ask for a restart with a higher number.
+      // That start has died or left, so this process's number is too low, as after a start from an old disk with a
+      // clock that was set back. The others ignore it, so `outlived` asks for a restart with a higher number.
       this.#outbox.outlived(claim.boot);
       return true;
     }

@@ -1,11 +1,13 @@
 /**
- * Resolves three rare conflicts that keep a machine's move between regions from finishing. Each resolution (`Settling`)
- * is either a step, which is a transaction in one region, or a question for an operator.
+ * A machine moves from iad to fra in separate transactions ("steps"): fra creates a new row, and then iad deletes the
+ * old row. This file handles three rare conflicts that can arise before the move finishes. Each resolution (`Settling`)
+ * is either a further step, or a question for an operator.
  *
- * The comments assume a move from iad to fra. Each region keeps a note beside its row for the machine, such as "move 3:
- * here, from iad" in fra. Lookups follow the note with the highest number, so a step settles a conflict by writing a
- * note with the next number. `arrival` is always fra's row and note, and `survey` has those of all regions that
- * answered.
+ * Each region keeps a note beside its row, such as "move 3: here, from iad" in fra. Lookups follow the note with the
+ * highest number, so a step settles a conflict by writing a note with the next number. That is what
+ * `keepMachineAt(survey, noteToOverride, placeToKeep, fromRegion)` plans.
+ *
+ * `arrival` is always fra's row and note, and `survey` has those of all regions that answered.
  */
 import { homeOf, isOpenHere } from "@patina/endpoints";
 import { firstRegionOf } from "./gone-note.js";

@@ -1,13 +1,17 @@
 /**
- * Cancels a move whose machine never arrived. If iad has recorded "leaving for fra" in its move note, it replaces that
- * with "here, from fra", as if the machine had come back.
+ * Plans the cancellation of a machine's move between regions. A move from iad to fra begins when iad writes a note
+ * beside the machine's row: "move 3: leaving for fra". If the machine never arrives, iad cancels the move with a newer
+ * note, "move 4: here, from fra", as if the machine had come back.
  */
 import type { NotedAt } from "./lives.js";
 import type { Settling } from "./settling.js";
 import { keepMachineAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
-/** `survey` is what was read from the regions, and `source` is the region with the `leaving` note. */
+/**
+ * Returns the transaction for iad to run, or `unread` if fra has not responded. `survey` has the row and the note of
+ * each region that responded, and `source` is iad's entry.
+ */
 export function cancelMove(survey: Survey, source: NotedAt): Settling {
   const destination = source.note.region;
   const hasReadAllRegions = survey.isWhole;

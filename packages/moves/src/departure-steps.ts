@@ -1,12 +1,11 @@
 /**
- * Plans the transaction (a "step") in which a machine's old region records that the machine has moved away. Each region
- * keeps a note about the move beside its row. The comments assume a move from iad to fra:
+ * A machine moves from iad to fra in separate transactions ("steps"), and each region records its progress in a note
+ * beside its row. Here, fra (`arrival`) already has the new row, and the note "here, from iad". This file plans the
+ * step in which iad (`source`) notes "gone to fra".
  *
- * - `arrival` is what fra has: the new row, and the note "here, from iad".
- * - `source` is what iad has. The step gives iad the note "gone to fra", which includes a backup of fra's row.
- *
- * If fra's note would expire before that backup, both planners instead return a step that prolongs fra's note. The
- * caller runs that step, and then plans again.
+ * iad's note includes a backup of fra's row, in case a restore makes fra lose the machine. Such a loss is recognised
+ * by fra's note being missing. So fra's note must not expire before the backup, or the machine could be recreated by
+ * mistake. If it would, the planners first return a step that prolongs fra's note, and the caller then plans again.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -31,9 +30,6 @@ export function planGoneNote(arrival: NotedAt, source: MachineAt): Stepping {
 }
 
 /**
- * Whether fra's note would expire before the backup in iad's note. That must not happen. A backup without fra's note
- * looks as if fra had lost the machine in a restore, so the machine could be recreated from the backup by mistake.
- *
  * Normally fra's note is still unfinished (`open`), and cannot expire. But a finished note expires after a week. If fra
  * finished on Monday, and iad writes the backup on Friday, the backup would outlast fra's note by four days.
  */

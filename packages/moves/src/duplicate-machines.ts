@@ -7,7 +7,10 @@ import { hasUnexpiredNotedRow } from "./lives.js";
 import type { Settling } from "./settling.js";
 import type { Survey } from "./survey.js";
 
-/** `survey` holds what each region has for one machine id: a row, and a note that records its last move. */
+/**
+ * Returns the regions between which the operator must choose, or undefined if there is no duplicate. `survey` holds
+ * what each region has for one machine id: a row, and a note that records its last move.
+ */
 export function findDuplicates(survey: Survey): Settling | undefined {
   const currentRows = survey.machines(); // This omits the old rows that moves have left behind.
   // Notes expire, so a row that still has its note has moved recently.

@@ -16,8 +16,9 @@ import { hasNotedRow } from "./lives.js";
 export function expectedRow(asRead: MachineAt, toleratesUpdates: boolean | undefined): RowRead {
   if (asRead.row === undefined) return null;
   const app = asRead.app ?? "";
-  // By default, allow updates only if the region's note is about this row's machine, rather than an earlier machine
-  // with the same id. The row then belongs to the moving machine, whose worker may keep writing to it during the move.
+  // A worker may keep updating its machine's row during a move, and that should not fail the step. But a write could
+  // also be a new machine that reuses the id. So by default, updates are allowed only if the region's note identifies
+  // the row as the moving machine's (`hasNotedRow`).
   const mayBeUpdated = toleratesUpdates ?? hasNotedRow(asRead);
   return mayBeUpdated ? { app } : { app, writtenMs: asRead.writtenMs };
 }

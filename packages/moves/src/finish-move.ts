@@ -22,8 +22,8 @@ import { step, stepAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /**
- * Returns the next step or an obstacle, or undefined if the move is finished. `survey` holds the row and the note of
- * every region that responded, and `arrival` is fra's entry in the survey.
+ * Returns the next step or an obstacle, or undefined if the move is finished. `survey.places` has the row and the note
+ * of every region that responded, and `survey.notes` only the entries with a note. `arrival` is fra's entry.
  */
 export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const otherRegions = survey.places.filter((place) => place !== arrival);

@@ -1,7 +1,7 @@
 /**
- * Paces the rebuilding of xDS endpoint lists. An app has one list (an `Assignment`) for each region that its clients
- * are in, and `assignments.ts` adds a list here when it may be outdated. The apps take turns, so that one large or
- * frequently changing app cannot delay the others.
+ * Paces the rebuilding of the endpoint lists that Envoy and gRPC clients receive over xDS. An app has one list (an
+ * `Assignment`) for each region that its clients are in, so one change to `web` can outdate many lists. They wait in
+ * this queue, where the apps take turns, so that one large or frequently changing app cannot delay the others.
  */
 import { type Clock, ThrottledApps } from "@patina/view";
 import type { Assignment } from "./assignment.js";

@@ -1,9 +1,12 @@
 /**
- * Decides which rows of the global index enter a router's in-memory map (`Fib`). A row is either a region's heartbeat,
- * or a route from the table `placements`, which says that a region runs an app.
+ * Routers answer "which regions run the app `web`?" from an in-memory map (`Fib`), which they build from the stored
+ * rows of the global index. A row is a region's heartbeat, or a route in the table `placements`: "iad runs `web`".
  *
- * A row that an operator has switched off is ignored. A row that is invalid, or has crashed the process, is
- * quarantined. In both cases, the map keeps the row's previous content.
+ * This file keeps harmful rows out of the map. It ignores a row that an operator has switched off, and quarantines a
+ * row that is invalid or has crashed the process. In both cases, the map keeps the row's previous content.
+ *
+ * The map then differs from the stored row. That would mislead iad, which verifies its stored routes by asking for
+ * checksums of the map. So any checksum that covers such a row is withheld, and iad reads the stored rows instead.
  */
 import type { Fib, Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
@@ -20,11 +23,7 @@ export class RowFilter {
   readonly #options: RibOptions;
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
-  /**
-   * The checksums with which regions verify their stored routes. Checksums are computed from the map, so they cannot
-   * reveal a wrong row that never entered the map. This object therefore withholds any checksum that covers such a row.
-   * It finds quarantined rows by itself, but must be told of other rows through `noteIgnoredRow`.
-   */
+  /** Withholds the checksums of all quarantined rows, and of the rows that are passed to `noteIgnoredRow`. */
   readonly #checksums: RouteChecksums;
 
   constructor(options: RibOptions, fib: Fib) {

@@ -12,6 +12,7 @@ export const REGION_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 const CLASSES = ["serving", "standby"] as const;
 const APIS_MAX = 64;
 
+/** Says that a region runs an app. Once validated, it becomes a `Route`. */
 export interface PlacementRow {
   readonly app: SqlValue;
   readonly region: SqlValue;
@@ -20,11 +21,12 @@ export interface PlacementRow {
   readonly hlc: SqlValue;
 }
 
+/** A region's heartbeat. */
 export interface RegionRow {
   readonly region: SqlValue;
   readonly generation: SqlValue;
   readonly heartbeatMs: SqlValue;
-  /** A JSON list. */
+  /** The URLs of the region's agents, as a JSON list. */
   readonly apis: SqlValue;
   readonly apps: SqlValue;
   /** A JSON object, or empty. */
@@ -41,7 +43,7 @@ export function validatePlacement(row: PlacementRow): Validated<Route> {
   if (!isRegionName(region)) return { bad: "the region's name is invalid" };
   const knownClass = CLASSES.find((each) => each === cls);
   if (knownClass === undefined) return { bad: `class ${String(cls).slice(0, 32)} is not known` };
-  // A placement's timestamp consists of its region's generation (`epoch`) and high-water mark (`hlc`).
+  // `epoch` is the region's generation, which each restore increases. `hlc` is a hybrid logical clock's timestamp.
   const generation = wholeNumber(epoch);
   if (generation === undefined || generation < 1) return { bad: "the generation is not a positive number" };
   if (typeof hlc !== "bigint" || hlc < 0n || hlc > HLC_MAX) return { bad: "the high-water mark is not a timestamp" };

@@ -3,13 +3,21 @@
  * a table or a writer, in which case its map keeps their present state. Switches are local to the router, so they work
  * without gossip, without the regions, and without a restart.
  */
+
+/**
+ * Besides SQL queries, watches and DNS, an operator can turn off these features:
+ *
+ *   hedge    repeating a slow request at a second agent of the region
+ *   kept     responding from memory, with a region's earlier response
+ *   probe    asking a region about an app that the index does not list there
+ */
 export const FEATURES = ["hedge", "kept", "probe", "query", "watch", "dns"] as const;
 export type Feature = (typeof FEATURES)[number];
 
 export interface Switches {
   /** Tables whose rows are ignored. */
   readonly tables: readonly string[];
-  /** Writers whose rows are ignored: a region's name, or a global agent's origin. */
+  /** Writers whose rows are ignored: a region's name, or the id (`origin`) under which a router writes rows. */
   readonly origins: readonly string[];
   readonly features: readonly Feature[];
 }

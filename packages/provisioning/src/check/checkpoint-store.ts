@@ -28,13 +28,15 @@ export type MemberConfig = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
 
 /**
  * Checks that the checkpoint store is usable, does not belong to another fleet, and is the store that the peers use.
- * `peerConfig` and `hostIdentity` are undefined if their settings are invalid. Without `peerConfig`, the peers are not
- * asked. Without `hostIdentity`, the store's owner is not checked.
+ *
+ * @param peerConfig How to reach the cluster's other agents. If undefined, they are not asked.
+ * @param fleetIdentity This fleet's CAs, to compare with the store's recorded owner. If undefined, that is skipped.
+ * @param getWriteTest Only for a directory: as which Unix user to try writing, and whether a denial fails the check.
  */
 export async function checkStore(
   { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
   peerConfig: MemberConfig | undefined,
-  hostIdentity: Claimant | undefined,
+  fleetIdentity: Claimant | undefined,
   retryPolicy: Patience,
   getWriteTest: () => AccessTest,
 ): Promise<readonly Finding[]> {
@@ -47,19 +49,19 @@ export async function checkStore(
   const runGeneralChecks = async (): Promise<readonly Finding[]> => {
     // This throws if the store is unreachable or denies access. The prefix has no objects, so the listing is quick.
     await objects.list(`v1/${cluster.name}/check/`);
-    const ownership = hostIdentity && (await checkOwnership(objects, cluster.name, hostIdentity));
+    const ownership = fleetIdentity && (await checkOwnership(objects, cluster.name, fleetIdentity));
     if (ownership === "foreign") throw foreignStore(objects, cluster.name);
     // Write a test object only to a bucket that is known to be this fleet's.
     const permissionFindings =
       ownership === "own" && url.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
-    const notes = notesAboutStore(url, objects);
+    const warnings = warningsAbout(url, objects);
     const peerFindings = peerConfig === undefined ? [] : await checkPeersUseStore(objects, peerConfig);
-    return [...notes, ...permissionFindings, ...peerFindings];
+    return [...warnings, ...permissionFindings, ...peerFindings];
   };
   if (!url.startsWith("file:")) return runGeneralChecks();
 
-  // `checkDirectoryStore` runs the general checks, and then tests whether the agent's Unix user can write. An NFS
-  // server may deny root, in which case `checkDirectoryStore` repeats the general checks as the agent's user.
+  // A directory also gets a test write as the agent's Unix user. The general checks are passed as a function because
+  // they may have to be repeated as that user: an NFS server can deny root.
   const directory = fileURLToPath(url);
   if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
   const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
@@ -83,7 +85,7 @@ async function checkPermissions(objects: ObjectStore, cluster: string, retention
   }
 }
 
-function notesAboutStore(url: string, objects: Awaited<ReturnType<typeof openStore>>): Finding[] {
+function warningsAbout(url: string, objects: Awaited<ReturnType<typeof openStore>>): Finding[] {
   const notes: Finding[] = [];
   // The environment may name a proxy that is not used for this store.
   const proxyWarning = ignoredProxy(url);
@@ -107,7 +109,7 @@ async function checkPeersUseStore(
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
     const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
-    // Each of `answer.notes` records a checkpoint, except that the level `verified` records a test restore.
+    // `answer.notes` is the peer's list of checkpoints. Skip the `verified` entries, which record test restores.
     const newest = answer.notes.filter(({ level }) => level !== "verified").toSorted((a, b) => b.atMs - a.atMs)[0];
     if (newest === undefined) return [];
     if ((await objects.head(manifestKey(cluster.name, newest.manifest))) !== undefined) return [];

@@ -1,7 +1,9 @@
 /**
- * Checks that the agent will be able to write its checkpoints to a directory (a `file:` store). The check often runs as
- * root, but the agent does not, so the check switches to the user of the agent's systemd unit for a test write. A
- * directory is called "shared" if several users write to it through its Unix group.
+ * A cluster can keep its backups (checkpoints) in a directory, such as an NFS mount. Before an agent starts, this file
+ * checks that the agent will be able to write there. The operator usually runs the check as root, whose access proves
+ * nothing, so the test write is made as the user of the agent's systemd unit.
+ *
+ * A directory is called "shared" if several users write to it through its Unix group.
  */
 import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -38,7 +40,7 @@ interface WriteFailure {
 export async function checkDirectoryStore(
   directory: string,
   cluster: string,
-  { user, fails }: AccessTest,
+  { user, fails: whenToFail }: AccessTest,
   runGeneralChecks: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
   if (!needsWriteTest(directory, user)) return runGeneralChecks();
@@ -51,8 +53,9 @@ export async function checkDirectoryStore(
     return asUser(user, runGeneralChecks);
   });
   const failure = await testWriting(directory, cluster, user);
-  if (failure !== undefined) return [...findings, describeWriteFailure(directory, { user, fails }, failure)];
-  return [...findings, ...checkRunningAgentHasGroup(directory, { user, fails })];
+  if (failure !== undefined)
+    return [...findings, describeWriteFailure(directory, { user, fails: whenToFail }, failure)];
+  return [...findings, ...checkRunningAgentHasGroup(directory, { user, fails: whenToFail })];
 }
 
 async function testWriting(
@@ -106,7 +109,7 @@ function describeWriteFailure(
  * Reports a running agent that lacks the shared directory's group. A process gets its groups when it starts, so the
  * agent needs a restart if its user has joined the group since.
  */
-function checkRunningAgentHasGroup(directory: string, { user, fails }: AccessTest): Finding[] {
+function checkRunningAgentHasGroup(directory: string, { user, fails: whenToFail }: AccessTest): Finding[] {
   const stats = statSync(directory);
   const needsGroup = isShared(stats) && user?.groups.includes(stats.gid) === true;
   if (!needsGroup) return [];
@@ -114,7 +117,7 @@ function checkRunningAgentHasGroup(directory: string, { user, fails }: AccessTes
   if (user.runningGroups === undefined || user.runningGroups.includes(stats.gid)) return [];
   const text = `the running agent lacks the group ${stats.gid}, because it started before ${user.name} joined that group`;
   const hint = `Run \`systemctl restart ${user.service}\`.`;
-  return [fails === "always" ? problem(WHAT, text, hint) : { ...note(WHAT, text), hint }];
+  return [whenToFail === "always" ? problem(WHAT, text, hint) : { ...note(WHAT, text), hint }];
 }
 
 /** Returns why the directory cannot be tested as the agent's user, or undefined if it can. */
@@ -124,9 +127,8 @@ async function whyUntestable(directory: string, user: AgentUser): Promise<string
     const statDirectory = async () => statSync(directory);
     // A failure of `stat` is returned, so only a failure to switch users reaches the `catch` below.
     const statError = await asUser(user, async () => errorOrUndefined(statDirectory()));
-    // The user may be unable to enter the store's parent directories. If the unit's sandbox hides those parents,
-    // systemd mounts the store directly, and the agent still reaches it. A failure outside the sandbox then proves
-    // nothing.
+    // Suppose that the store is /home/ann/backups, and the user may not enter /home/ann. The agent still reaches the
+    // store, because its unit hides /home and mounts the store directly. A test outside the unit would wrongly fail.
     const isOnlyReachableInUnit = statError !== undefined && isHiddenByUnits(directory);
     return isOnlyReachableInUnit ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {

@@ -35,7 +35,7 @@ export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly 
   return [];
 }
 
-/** Reads the certificates like the agent does. Throws `config-invalid`. */
+/** Reads the certificates like the agent does, or returns undefined without TLS. Throws `config-invalid`. */
 export async function readCredentials(
   { gossip, cluster }: Pick<DaemonConfig, "gossip" | "cluster">,
   role: Role,
@@ -46,8 +46,8 @@ export async function readCredentials(
 }
 
 /**
- * Whether this is an enrolled host with an expired certificate. Only its running agent can renew it, so it must be
- * allowed to start.
+ * Whether the certificate has expired on a host that joined with a token ("enrolled"). Such a host's agent renews its
+ * own certificate, so the agent must be allowed to start.
  */
 function mustRenewAtStart({ isEnrolled, expiresMs }: Credentials): boolean {
   return isEnrolled && systemNow().wallMs >= expiresMs;

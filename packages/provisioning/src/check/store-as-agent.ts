@@ -1,7 +1,8 @@
 /**
  * Checks the checkpoint store, where a cluster keeps its backups, with the certificate and Unix user that the agent
- * will have. Also decides which faults fail the check. `patina join` tolerates more faults than an operator's own
- * check, because a new agent can often start without the store.
+ * will have. How strict the check is depends on who runs it. An operator wants to hear of every fault. But `patina
+ * join` should not reject a host whose agent could start anyway, for example by copying the data from a running seed
+ * (a member that its configuration lists). A tolerated fault becomes a "note", which does not fail the check.
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -34,10 +35,7 @@ interface ParsedSetup {
   readonly credentials: Credentials | undefined;
 }
 
-/**
- * Returns the findings about the store. If a host is joining and a seed is running, an outage of the store is only a
- * note, which does not fail the check: the agent can copy its data from the running members.
- */
+/** `file` is the path of the agent's configuration. */
 export async function checkStoreAsAgent(
   file: string,
   purpose: Purpose,
@@ -47,7 +45,7 @@ export async function checkStoreAsAgent(
   const stopActingAsAgent = actAs(credentials);
   const isJoining = purpose !== "check";
   const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
-  const hasRunningSeed = await isAnyRunning(seeds);
+  const canJoinFromSeed = await isAnyRunning(seeds);
 
   // The check compares the store's owner with this fleet's identity, to detect another fleet's backups. The identity is
   // the fleet's CAs, or "plaintext" without TLS. If the certificate is unreadable, the identity is unknown.
@@ -55,15 +53,14 @@ export async function checkStoreAsAgent(
   const fleetIdentity = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
 
   const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
-  // An agent with no database and no running seed can get its data only from the store.
-  const isStoreOnlySource = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
+  // With `bootstrap`, an agent that has neither a database nor a running seed restores its data from the store.
+  const isStoreOnlySource = !canJoinFromSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
   const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, isStoreOnlySource);
 
   const findings = await attempt("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
-    // Without a running seed, retry failed requests ("long"). With a running seed, an outage is tolerable, so do not
-    // retry ("none").
-    if (!hasRunningSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
+    // "long" and "none" say how long to retry. A host that can copy from a seed need not wait out the store's outage.
+    if (!canJoinFromSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
     return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch(noteOutage);
   });
   stopActingAsAgent();
@@ -81,8 +78,7 @@ function accessTestOf(file: string, cluster: string, purpose: Purpose, isStoreOn
     const isKnownToRunAsUser = user?.isInUse === true;
     return { user, fails: isKnownToRunAsUser ? "always" : "never" };
   }
-  // `join` must not reject a host whose agent could start anyway. With "if-stuck", the check fails only if the agent
-  // would wait at startup until somebody fixes the directory's permissions.
+  // With "if-stuck", the check fails only if the agent could not start until somebody fixes the permissions.
   const willStartFromStore = purpose === "join-with-units" && isStoreOnlySource;
   return { user, fails: willStartFromStore ? "if-stuck" : "never" };
 }

@@ -26,9 +26,11 @@ export const GIVEN_ADDRESS = "address";
 const BOTH_AUTHORITIES = "both.crt";
 
 /**
- * Installs the files in an order that is safe against a crash. A host that has enrolled before can start after any
- * step, because its key stays the same and `ca.crt` always contains its certificate's CA. `before` is the host's
- * current credentials. The files are given to the owner of `home`, because the agent renews them as that user.
+ * Installs the files in `home/tls`, where `home` is a directory such as /var/lib/patina/iad. The files are given to the
+ * owner of `home`, because the agent renews them as that user.
+ *
+ * A host that has enrolled earlier passes its current credentials as `before`. It can start after a crash at any step,
+ * because its key stays the same and `ca.crt` always contains its certificate's CA.
  */
 export function installKeys(
   home: string,
@@ -65,15 +67,13 @@ function replaceOneByOne(stagingDir: string, dir: string): void {
   // Trust both CAs while the certificate is swapped. The loop below then installs the final `ca.crt`.
   moveOver(join(stagingDir, BOTH_AUTHORITIES), to.ca);
   moveOver(from.cert, to.cert);
-  // The keyring is last, as in the agent's own renewal.
+  // The gossip keyring comes last, because a key rotation takes a new keyring as proof that all files have arrived.
   for (const name of readdirSync(stagingDir))
     if (join(stagingDir, name) !== from.keyring) moveOver(join(stagingDir, name), join(dir, name));
   moveOver(from.keyring, to.keyring);
 }
 
-/**
- * Deletes the checkpoint key files other than `kept`. Call this only once the configuration no longer refers to them.
- */
+/** Deletes the backup store's key files, except the one named `kept`. The configuration must no longer need them. */
 export function removeOtherStoreKeys(home: string, kept: string | undefined): void {
   for (const name of readdirSync(join(home, "tls")))
     if (KEY_FILE_NAME.test(name) && name !== kept) removeDurably(join(home, "tls", name));

@@ -4,9 +4,9 @@
  * with an agent.
  *
  *   fleet.json                 the "plan": the clusters, the checkpoint store, and the hosts (under `machines`)
- *   checkpoint-key.json        the store key, which protects the checkpoints (backups): see store-keys.ts
+ *   checkpoint-key.json        the store key, which signs or encrypts the checkpoints (backups)
  *   environment.json           variables for every agent, such as S3 credentials
- *   authorities/<cluster>/     the cluster's CA: see authority-dir.ts
+ *   authorities/<cluster>/     the cluster's CA and gossip keys
  *   operator/                  the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  each host's certificate, kept so that the host keeps its node id
  */

@@ -37,10 +37,11 @@ export const planSchema = z.object({
   /** The hosts of retired regions. They are listed again if their region is added back. */
   retired_machines: z.array(machine).optional(),
   locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
+  /** The URL of the store (a bucket or a directory) for the fleet's backups, which are called checkpoints. */
   checkpoints: z.string().optional(),
   /**
-   * The URL of the store for which this directory has had a key, so that a lost key file is noticed. Commands of 0.4.0
-   * drop this field.
+   * Repeats the store's URL if the backups are signed or encrypted, so that a lost key file is not mistaken for a store
+   * without a key. Commands of 0.4.0 drop this field.
    */
   sealed_store: z.string().optional(),
   /** Which checkpoints the agents delete. */
@@ -56,7 +57,7 @@ export const planSchema = z.object({
   existing_regions: z.array(z.string()).optional(),
   /** Where workers answer DNS queries: `HOST:PORT`, or a port on all addresses. */
   dns: z.string().optional(),
-  /** The flags of each worker's registrar. */
+  /** The flags for `patina register`, the process that registers each worker's services. */
   register: z.string().optional(),
   machines: z.array(machine),
 });

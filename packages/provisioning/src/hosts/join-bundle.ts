@@ -1,7 +1,10 @@
 /**
  * Builds and reads join bundles. A join bundle is a JSON file, named `NAME.machine`, with everything that makes one
- * host a member: its agent's configuration, its certificate and its keys. `patina fleet add` builds the bundle from the
- * fleet directory, and `patina join` installs it on the host.
+ * host a member: its agent's configuration, its certificate and its keys. `patina fleet add` builds the bundle on the
+ * operator's workstation, from the fleet's CAs and its plan (settings and hosts). `patina join` installs the bundle.
+ *
+ * A host can also join with only a token ("enrol"). It then gets its certificate and keys from a _signer_, a worker
+ * whose own bundle includes a CA for that purpose.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -59,7 +62,6 @@ export async function joinBundleFor(
   const isRouter = cluster === GLOBAL_CLUSTER;
   const { cert, key } = memberPathsIn(fleet.memberDir(host));
   const authority = await fleet.authority(cluster);
-  // A signer is a worker that hands out certificates and keys to hosts that join ("enrol") with a token.
   const isSigner = host.signer === true;
   await issueCertificateIfDue(fleet, host, authority, mustRenew);
 
@@ -76,8 +78,8 @@ export async function joinBundleFor(
   ];
   if (backupKeyFile !== undefined)
     files.push({ path: `tls/${cluster}/${backupKeyFile.name}`, text: backupKeyFile.text, secret: true });
-  // The gossip keyring must follow the signer's files. `patina fleet rotate` assumes that an enrolled host with the new
-  // keyring has all new files. If a signer installed the keyring first, it could hand that keyring out with old files.
+  // Install the gossip keyring after the signer's files. Otherwise, a signer could hand out the new keyring with old
+  // files, and `patina fleet rotate` would take that keyring as proof that the receiving host is up to date.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));
   files.push({ path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true });
   for (const other of otherTierClusters)
@@ -107,7 +109,7 @@ async function issueCertificateIfDue(
   const { cluster, address, days = MEMBER_DAYS } = host;
   const dir = fleet.memberDir(host);
   const hasCertificate = existsSync(memberPathsIn(dir).cert);
-  // Keep the old certificate until every host trusts the new CA. Some hosts would reject a new certificate until then.
+  // If the CA is being rotated, a new certificate would come from the new CA, which some hosts may not trust yet.
   if (hasCertificate && isDistributingNewCa(fleet, cluster)) return;
   const role = cluster === GLOBAL_CLUSTER ? "global" : "regional";
   const member = { role, days, hosts: [address], isSigner: host.signer === true } as const;
@@ -139,12 +141,12 @@ async function signerFiles(
  * Builds the bundle for a host that enrolled with a token. It has only the configuration, because such a host keeps its
  * keys in its data directory.
  */
-export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, keyName: string | undefined): JoinBundle {
+export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, backupKeyName: string | undefined): JoinBundle {
   const { cluster, name } = host;
   // Signers are sorted first so that they become the seeds, since they existed when this host enrolled.
   const machines = plan.machines.toSorted((a, b) => Number(b.signer === true) - Number(a.signer === true));
   const config = stringify(
-    agentConfig({ ...plan, machines }, host, keyName, `${DIR_PLACEHOLDERS.data}/${cluster}/tls`),
+    agentConfig({ ...plan, machines }, host, backupKeyName, `${DIR_PLACEHOLDERS.data}/${cluster}/tls`),
   );
   return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
 }

@@ -1,14 +1,14 @@
 /**
- * Rotates a cluster's CA and its gossip encryption key, for `patina fleet rotate`. A rotation has three rounds:
+ * Rotates a cluster's CA and its gossip encryption key, for `patina fleet rotate`. No connection may break, so every
+ * host must trust the new keys before any host uses them. That takes three rounds:
  *
  *   trust     hosts accept the new keys     the keyring has keys 1 and 2, and uses 1
  *   use       hosts use the new keys        the keyring has keys 1 and 2, and uses 2
  *   forget    hosts reject the old keys     the keyring has only key 2
  *
- * The progress is not stored separately: `nextRound` derives it from the keyring. `beginRound` changes the operator's
- * fleet directory, and the `hostsInRound` then install new join bundles. `hostsBehind` checks that they have, before
- * the next round. No connection breaks, because every host trusts the new keys before any host uses them. Workers and
- * routers authenticate each other, so a new CA also concerns the hosts of that "other tier".
+ * Each round changes the keys in the operator's fleet directory. The hosts then install new join bundles, the files
+ * that carry their keys. Workers and routers authenticate each other, so a region's new CA must also reach the routers,
+ * and the routers' new CA must reach all workers. Those hosts are called the "other tier" below.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,8 +45,7 @@ const membersDocument = z.object({
 
 export function nextRound(fleet: FleetDir, cluster: string): Round {
   const ring = keyringOf(fleet, cluster);
-  // Keys are numbered by epoch, and `primary` is the one in use. `trust` adds a key, `use` makes it the primary one,
-  // and `forget` removes the others.
+  // The keyring is the only record of progress. A key's number is its "epoch", and `primary` is the number in use.
   if (newestEpoch(ring) !== ring.primary) return "use";
   return ring.keys.length > 1 ? "forget" : "trust";
 }

@@ -1,6 +1,9 @@
 /**
  * Installs and starts Patina's systemd units for `patina join`. The agent's unit comes first. A worker also has units
  * that register its services, and drain it at shutdown.
+ *
+ * An agent without data may have to restore a backup, and waits indefinitely if the backup store is down. `join` then
+ * gives up with an error. But it first queues the other units, so that the host comes up by itself after the outage.
  */
 import { execFile, execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -47,18 +50,16 @@ export async function startService(
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
-  // `currentService` is the service that the `catch` below names in its error. It starts as the agent's service.
+  // The first unit is the agent's. `currentService` later follows the loop, so that an error names the right unit.
   let [{ service: currentService }] = unitsOf(cluster, changes);
   const agentService = currentService;
-  // Set if the agent waits too long for its store. Throw this error only after queuing the other units' starts.
   let storeWaitError: AppError | undefined;
   const writableDirs = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
     // A systemd drop-in file opens the agent's sandbox to its data and program directories.
     const programDirs = [dirname(process.execPath), resolve(home)];
     const hasNewPaths = installDropIn(agentService, dropInText(writableDirs, programDirs));
-    // Build the units again, because changed paths also count as a new configuration (`isNew`), which restarts the
-    // agent. Each unit's `start` holds its `systemctl` arguments.
+    // Each unit's `start` holds its `systemctl` arguments. With `isNew`, the agent gets `restart` instead of `start`.
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
     grantAgentsReadAccess(etc);
     createMissingDirs(writableDirs, intendedUserOf(agentService));

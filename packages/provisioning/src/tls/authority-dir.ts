@@ -51,19 +51,20 @@ export interface NewAuthority {
   readonly days: number;
   /** Whether to replace an existing CA. The old CA stays trusted, so that members can switch one by one. */
   readonly replace: boolean;
-  /**
-   * The new content of `keyring.json`. Setting this turns a replacement into a _rotation_, which replaces the gossip
-   * keys and the signers' CA as well as the cluster's CA.
-   */
+  /** The new content of `keyring.json`. It is given only for a rotation of all the cluster's keys. */
   readonly rotatedKeyring?: string;
 }
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/;
 
 /**
- * Creates or replaces the cluster's CA. In the result, `takesOver` says whether a CA was replaced. A replacement works
- * without the old CA's key, because that key may be lost. Throws `data-dir-not-empty` if a CA exists and `replace` is
- * false.
+ * Gives the cluster a new CA, in one of three situations:
+ *
+ *   first setup    The directory also gets its first gossip key.
+ *   replacement    The old CA stays trusted, and the result has `takesOver`. This works even if the old key is lost.
+ *   rotation       As in a replacement, but the gossip keyring and any signers' CA are new too.
+ *
+ * Throws `data-dir-not-empty` if a CA exists and `replace` is false.
  */
 export async function createAuthorityDir(
   dir: string,
@@ -83,12 +84,10 @@ export async function createAuthorityDir(
   const oldCertificate = certificateToReplace(dir, cluster);
   // A replacement also keeps the old CA and its signers' CAs, because hosts still have certificates from them.
   const stillTrusted = oldCertificate === undefined ? "" : oldCertificate + readSignersCertificates(crt);
-  // If the cluster has a signers' CA, a rotation also creates a new signers' CA.
   const replacesSignersCa = isRotation && existsSync(signers);
   const newSignersCa = replacesSignersCa ? await newSignersAuthority(cluster, newCa.certificate) : undefined;
   const trusted = newCa.certificate + stillTrusted + (newSignersCa?.certificate ?? "");
 
-  // Collect the files to write. The existing gossip keys stay, except in a rotation.
   const files: NamedFile[] = [];
   if (isRotation || !existsSync(keyring))
     files.push({ name: "keyring.json", text: rotatedKeyring ?? formatKeyring(newKeyring(newKey())), secret: true });

@@ -5,6 +5,9 @@
  * - dormant: it has no clients, and is not updated. Every query starts like this.
  * - in a whole run: a child process executes its full SQL, for example because a first client has joined.
  * - current: its result is up to date. If possible, it is kept so "by key", by rereading only the rows that change.
+ *
+ * After a write, the keys of the changed table rows come in through the method `onChanges`. The resulting changes of
+ * the queries' rows are stored, so that clients can resume, and then go out through the callback `options.onChanges`.
  */
 import { type AppError, FairShares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -191,7 +194,7 @@ export class LiveQueries {
 
   /**
    * Handles a table with too many changed keys to list, by rerunning the queries that read the table. Every query in a
-   * whole run is rerun too. Such a query saves the changed keys of all tables, and now lacks this table's keys.
+   * whole run is rerun too, because which tables it reads is not certain until that run has finished.
    */
   onUnknownChanges(table: string): void {
     for (const query of this.#nonDormantQueries()) if (query.reads(table) || !query.isCurrent) query.runAgain();

@@ -1,11 +1,13 @@
 /**
- * Keeps the result of one live query (a SQL subscription) up to date. There are two ways to do that:
+ * Keeps the result of one live query (a SQL subscription) up to date. Take `SELECT * FROM machines` as an example:
  *
- * - A _whole run_ executes the full SQL on a snapshot, in a child process. The state is `running` meanwhile.
- * - An update _by key_ rereads only the changed rows, by their primary keys. It is used in the state `current`.
+ * 1. The query is `dormant` until a client arrives.
+ * 2. It is then `running`: a child process executes the full SQL on a snapshot, which is called a _whole run_. Writes
+ *    continue meanwhile, so the query collects the keys of changed rows, and rereads those rows after the run.
+ * 3. It is then `current`. When a machine stops, only that row is reread, which is called an update _by key_. If a
+ *    change cannot be handled that way, the query returns to step 2.
  *
- * For example, the first client of `SELECT * FROM machines` causes one whole run. When a machine later stops, only that
- * row is reread. Either way, clients are sent only the differences from the previous result.
+ * Even after a whole run, clients are sent only the differences from the previous result.
  */
 import { AppError, asAppError } from "@patina/base";
 import { ChangedKeys, type TableKeys } from "./changed-keys.js";
@@ -44,7 +46,6 @@ export class LiveQuery {
   readonly #engine: QueryContext<LiveQuery>;
   /** The keys of rows that changed after the run's snapshot. They are applied on top of the run's result. */
   readonly #changedDuringRun: ChangedKeys;
-  /** Goes `dormant` → `running` ⇄ `current`. A dormant query's earlier result, if any, is only in the journal. */
   #state: "dormant" | "running" | "current" = "dormant";
   /** Why the query was closed. It is undefined while the query is open. */
   #closeError: AppError | undefined;
@@ -210,8 +211,7 @@ export class LiveQuery {
     this.#runNumber++;
     this.planned = run.planned;
     this.#canServeNewClient = false; // Until the last chunk, `result` is a mix of old and new rows.
-    // A result row has a key only if it can be recomputed alone. If the only `unit` of recomputation is the whole
-    // query, as with LIMIT, rows are identified by their cells instead.
+    // If the query can only be recomputed as a whole, as with LIMIT, its rows have no keys, and are compared by value.
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
     const isRanked = plan.isSorted && this.spec.form === "ranked"; // Each row gets a number by which clients sort it.
     await this.#runInChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));

@@ -1,9 +1,11 @@
 /**
- * Keeps a live query (a SQL subscription) up to date after a whole run, which executes its full SQL. The caller chooses
- * one of two modes:
+ * A live query (a SQL subscription) gets its first result from a _whole run_, which executes its full SQL. This class
+ * then keeps the result up to date, preferably _by key_: if host 2 changes under `tasks JOIN hosts`, only the result
+ * rows with host 2 are reread. For that, the run must collect the query's _matches_, the combinations of rows that it
+ * joined, such as (task 7, host 2).
  *
- * - `trackKeys` updates the result by key. If host 2 changes under `tasks JOIN hosts`, only its rows are reread.
- * - `trackTables` is the fallback, in which any change to the query's tables needs another whole run.
+ * If a run collects no matches, or updates by key keep failing, those updates are _suspended_ for a while. Any change
+ * to the query's tables then causes another whole run.
  */
 import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "../changed-keys.js";
@@ -47,12 +49,10 @@ export class ChangeTracker<Query> {
     this.#timeBudget = new TimeShare(context.limits.sliceMs);
   }
 
-  /** The number of matches in memory. A match is a combination of keys that the query joined: (task 7, host 2). */
   get matchCount(): number {
     return this.#keyUpdater?.size ?? 0;
   }
 
-  /** Whether updates by key are suspended, because they have failed twice or a whole run collected no matches. */
   get isSuspended(): boolean {
     return this.#context.nowMs() < this.#suspendedUntilMs;
   }
@@ -78,8 +78,7 @@ export class ChangeTracker<Query> {
 
   /** Makes every change to these tables cause a whole run. Call this after a run that collected no matches. */
   trackTables(tables: readonly string[]): void {
-    // Whole runs collect no matches during a suspension, so each of them ends up here. If each also extended the
-    // suspension, updates by key would never get another try.
+    // Start a suspension, but never extend one. Every run during a suspension ends up here, so it might never expire.
     if (!this.isSuspended) this.#suspend();
     // With no key columns and no row filter (`equalities`), an entry applies to every change of its table.
     this.#indexEntries = tables.map((table) => ({ query: this.#query, table, key: [], equalities: undefined }));
@@ -96,8 +95,7 @@ export class ChangeTracker<Query> {
       return this.#keyUpdater?.update(changes) ?? "needs-whole-run";
     } catch {
       // The update timed out, or a statement failed. The whole run will show whether the query itself is at fault. A
-      // busy host can cause a single failure, so suspend updates by key only after a second failure within
-      // `wholeForMs`.
+      // busy host can cause a single failure, so only a second failure soon afterwards starts a suspension.
       const hasFailedRecently = nowMs() - this.#lastFailureMs < limits.wholeForMs;
       if (hasFailedRecently) this.#suspend();
       this.#lastFailureMs = nowMs();

@@ -43,7 +43,9 @@ const NOT_IN_RESULT = undefined;
 
 export class Increments<Query> {
   readonly #plan: KeyedPlan;
+  /** Holds the remembered matches, and reads the current ones from the database. */
   readonly #matches: MatchTracker<Query>;
+  /** Runs one of the plan's statements for one key. */
   readonly #reader: KeyReader;
   /** How many columns the user's query selects. The plan's statements append further columns, which hold the match. */
   readonly #columnCount: number;
@@ -91,8 +93,8 @@ export class Increments<Query> {
       const rowsSql = must(source.rowsSql, "a statement for result rows");
       for (const key of keys) {
         const oldMatches = new Set(source.matches.get(key));
-        // A LEFT JOIN can have matches without a result row: `WHERE hosts.id IS NULL` hides task 7 on host 2. `read`
-        // finds such matches. Without a LEFT JOIN, this set starts empty, and the result rows below supply every match.
+        // Usually this set starts empty, and is filled from the result rows below. Only a LEFT JOIN reads its matches
+        // separately, because some have no result row: `WHERE hosts.id IS NULL` hides the match of task 7 and host 2.
         const newMatches = new Set(this.#matches.read(source, key));
         // Remove all the old result rows, and then put back those that the database returns now.
         for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
@@ -117,8 +119,8 @@ export class Increments<Query> {
         for (const group of this.#matches.refresh(source, key)) groups.add(group);
       }
     }
-    // A recomputed group also includes new rows whose keys have not been reported yet. `syncGroups` remembers those
-    // rows' matches. Without its match, such a row could be deleted without the query knowing which group to recompute.
+    // Recomputing host 2's group may count a new task whose key has not been reported yet. Remember that task's match
+    // first. Otherwise, if the task were deleted now, nothing would show that it was counted in this group.
     if (syncGroups(this.#matches, statements, groups) === "needs-whole-run") return "needs-whole-run";
 
     const updates: RowUpdates = new Map();

@@ -1,10 +1,12 @@
 /**
- * Finds the live queries (SQL subscriptions) that a changed row may affect, without testing every query. Queries are
- * indexed by their _equalities_, which are conditions such as `app = 'shop'`. A row affects the queries that used the
- * row before the change, those whose equalities it satisfies now, and those that read its table without any equality.
+ * Finds the live queries (SQL subscriptions) that a changed row may affect, without testing every query. Suppose that a
+ * thousand queries read `machines WHERE app = ?`, each for another app. Such a condition is an _equality_, and each
+ * query is filed under the value that it requires, its _bucket_. When a machine changes, one shared statement (a
+ * _probe_) reads the row's bucket: `SELECT app FROM machines WHERE id = ?`. If that gives `web`, the change affects:
  *
- * For example, all queries of `machines WHERE app = ?` share one _probe_, `SELECT app FROM machines WHERE id = ?`,
- * which runs once per changed row. Its result, `shop`, is the _bucket_ under which the queries for that app are filed.
+ * - the queries in the bucket `web`;
+ * - the queries that used the row until now, since its app may have changed;
+ * - the queries that read `machines` without any equality.
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName } from "@patina/database/threads";

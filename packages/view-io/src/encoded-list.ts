@@ -17,7 +17,8 @@ export function encodeList({ app, result, complete, endpoints, missing }: Caller
   const withoutClosingBrace = body.slice(0, -1);
   // `join` creates a flat string, whereas a concatenation would keep its source strings in memory.
   const head = [withoutClosingBrace, ',"ageMs":'].join("");
-  // The ETag is weak because the age varies. It ignores `missing`, so that equal lists have equal ETags at every agent.
+  // The ETag is weak because the age varies. `missing` says why this agent lacks some regions' data, and is left out so
+  // that equal lists have equal ETags at every agent.
   const hash = createHash("sha1")
     .update(JSON.stringify([complete, endpoints]))
     .digest("base64url");

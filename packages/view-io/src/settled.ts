@@ -4,6 +4,7 @@
  */
 import type { Need, AppSnapshot, View } from "@patina/view";
 
+/** `need` says how much of the app to subscribe to, such as only its `endpoints`. The default is whole rows. */
 export async function settled(view: View, app: string, need?: Need): Promise<AppSnapshot> {
   return new Promise((resolve) => view.settled(app, resolve, need));
 }

@@ -38,6 +38,7 @@ export function addSharesRoute(
       app: name,
       result,
       complete,
+      // `passing` counts a region's healthy machines, and `counted` those that would serve if nothing had failed.
       regions: regions.map(({ region, passing, counted, seats, share, reason }) => {
         return { region, passing, counted, seats, share, why: texts[reason] };
       }),

@@ -3,7 +3,8 @@
  * are formatted and cached. A change calls `invalidate`, and the next request calls `compose` for a new snapshot.
  *
  * Formatting a large app is slow, so an invalidated snapshot can stay in use in two ways:
- * - Renewal: if the change affects no endpoint, the snapshot becomes current again, and its responses stay cached.
+ * - Renewal: `compose` compares the old snapshot with the new data. If no endpoint has changed, the old snapshot
+ *   becomes current again, and its responses stay cached.
  * - Pinning: once a client has polled the app, polling clients get the same snapshot for a moment, despite any change.
  */
 import { callerList } from "@patina/placement";
@@ -56,7 +57,7 @@ export class Entry implements SnapshotOwner {
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    // `recheck` calls `tryToRenew` below, and then returns whether the snapshot is current and has not expired.
+    // Otherwise it must be current and unexpired. `recheck` first gives it a chance of renewal, through `tryToRenew`.
     return snapshot.recheck(nowMs);
   }
 

@@ -1,7 +1,7 @@
 /**
  * Converts a stream of text to UTF-8, for inputs that are too large to read at once, such as data to import. It detects
- * the encoding in the same way as `text-file.ts`. It also reads the first lines ahead, so that the caller can detect
- * the data's format before it parses the stream.
+ * the encoding from the first bytes. It also reads the first lines ahead, so that the caller can detect the data's
+ * format before it parses the stream.
  */
 import { TextDecoder } from "node:util";
 import { AppError } from "@patina/base";

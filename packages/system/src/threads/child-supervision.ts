@@ -1,7 +1,7 @@
 /**
- * Watches the child process of a `OneShotProcess` until it exits. The child sends one reply over the IPC channel, and
- * meanwhile prints a dot twice a second as a heartbeat. The parent kills the child once it has replied, or if the
- * heartbeats stop.
+ * An agent runs long jobs, such as a full backup, in a child process, and must notice if that process freezes. The
+ * child prints a dot twice a second as a heartbeat, and finally sends one reply over the IPC channel. The parent kills
+ * the child once it has replied, or if the heartbeats stop.
  */
 import type { ChildProcess } from "node:child_process";
 import { Worker } from "node:worker_threads";

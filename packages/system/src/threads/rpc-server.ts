@@ -1,6 +1,6 @@
 /**
- * The part of an `RpcWorker` that runs inside the worker thread. It handles the parent thread's requests one at a time,
- * and replies to each with its result or its error.
+ * Runs inside a worker thread, and handles the parent thread's requests one at a time. Each reply has the result or the
+ * error, and repeats the request's number (`ticket`), so that the parent can match the two.
  */
 import { parentPort } from "node:worker_threads";
 import { must } from "@patina/base";

@@ -1,7 +1,7 @@
 /**
- * Sends requests to a worker thread, which handles them one at a time (see `rpc-server.ts`). Every request gets either
- * a result or an error. The thread is started by the first request, and restarted by the next one if it has died. An
- * idle thread is stopped, because it uses about 8 MiB.
+ * Sends requests to a worker thread, which handles them one at a time. Every request gets either a result or an error.
+ * The thread is started by the first request, and restarted by the next one if it has died. An idle thread is stopped,
+ * because it uses about 8 MiB.
  */
 import { Worker } from "node:worker_threads";
 import { type AppError, messageOf } from "@patina/base";
@@ -30,8 +30,8 @@ export class RpcWorker<Request> {
   }
 
   /**
-   * Resolves with the thread's answer. Throws the thread's own error, `internal` when the thread died, and `not-ready` once
-   * closed.
+   * Resolves with the thread's answer. Throws the thread's own error, `internal` when the thread died, and `not-ready`
+   * once closed.
    */
   async ask(request: Request): Promise<unknown> {
     if (this.#isClosed) throw stoppingError();

@@ -11,6 +11,7 @@ const COLUMNS_MAX = 100;
 const name = z.string().max(1024);
 /** Each request's schema, by the field that identifies it. Trying the schemas in turn would take ten times as long. */
 const SHAPES: readonly (readonly [string, z.ZodType<LinkRequest>])[] = Object.entries({
+  // A one-off query for some apps, or a ping if it names none.
   ask: z.object({
     ask: z.number(),
     apps: z.array(name).max(ASK_APPS_MAX).optional(),
@@ -18,10 +19,13 @@ const SHAPES: readonly (readonly [string, z.ZodType<LinkRequest>])[] = Object.en
     wait_ms: z.number().min(0).optional(),
     recent: z.boolean().optional(),
   }),
+  // Acknowledges received data, for flow control.
   got: z.object({ got: z.number() }),
+  // These three start or end a subscription, to one app or to all.
   follow: z.object({ follow: name, rows: z.boolean().optional() }),
   drop: z.object({ drop: name }),
   all: z.object({ all: z.boolean() }),
+  // These three choose the regions and the columns to send.
   without: z.object({ without: name }),
   only: z.object({ only: name }),
   columns: z.object({ columns: z.array(name).max(COLUMNS_MAX) }),

@@ -1,12 +1,10 @@
 /**
- * Streams the changes of an app, in all regions, to an HTTP client. There are two ways to watch. This file serves the
- * first, and `watch-socket.ts` the second:
+ * Serves `GET /v1/apps/:app/watch`, which streams an app's changes in all regions as NDJSON. (On a worker, the request
+ * needs `everywhere=true`.) The stream starts with a snapshot, or with the changes missed since `?from=TOKEN`.
  *
- *   GET /v1/apps/:app/watch?from=TOKEN   one app, as NDJSON (on a worker, with `everywhere=true`)
- *   GET /v1/watch                        many apps on one WebSocket: {"watch": APP, "from": TOKEN} and {"unwatch": APP}
- *
- * Both start with a snapshot, or with the changes missed since `from`, and then send every change. With `ages=true`,
- * the first also sends the list's age after each group of changes, and as its keep-alive.
+ * With `ages=true`, a line such as `{"ageMs":112,"openMs":4003}` follows each group of changes, and also serves as the
+ * keep-alive. `ageMs` says how far out of date the endpoint list may be. `openMs` is the time since the request
+ * arrived, from which the client can work out how long the line was in transit.
  */
 import { leaseOf } from "@patina/api";
 import { monotonicMs } from "@patina/system";
@@ -16,7 +14,7 @@ import { stream } from "hono/streaming";
 import { watchQuestion } from "../list-question.js";
 import type { Watches } from "./watches.js";
 
-/** As in live queries, the default keep-alive is a space, which JSON parsers ignore before the next line. */
+/** The default keep-alive is a space, which JSON parsers ignore before the next line. */
 const KEEP_ALIVE_MS = 4000;
 /**
  * Tells clients to switch to another agent after this much silence. If this agent is lost with its region, other agents

@@ -12,9 +12,12 @@ export interface Watcher {
    * watch with an error.
    */
   ready(): Promise<boolean>;
-  /** The events since the last call, or `lagged` and a snapshot. Call it only when they can be sent. */
+  /**
+   * Returns the events since the last call. If the history no longer goes back that far, returns a `lagged` event and a
+   * snapshot instead. Call it only when the events can be sent.
+   */
   take(): readonly WatchLine[];
-  /** The age of the list in the events that were taken, as at `/endpoints`. Undefined while further events wait. */
+  /** How far out of date the client's endpoint list may be. Undefined while there are events left to take. */
   ageMs(): number | undefined;
   close(): void;
 }
@@ -37,7 +40,7 @@ export class OpenWatcher implements Watcher {
     this.#onEnd = onEnd;
   }
 
-  /** Throws if the agent has ended the watch while it was opening. */
+  /** `from` is the token of a resuming client. Throws if the agent has ended the watch while it was opening. */
   begin(from: string | undefined): void {
     if (this.#error !== undefined) throw this.#error;
     this.#token = from;

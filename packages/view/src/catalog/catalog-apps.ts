@@ -1,4 +1,7 @@
-/** Records which apps the catalog lists, gives each change a version, and notifies the catalog's listeners. */
+/**
+ * The catalog lists the machines of all apps, for interfaces such as the Consul API. This class records which apps
+ * exist, and notifies listeners of each change. It also gives each change a higher version, like Consul's index.
+ */
 import type { ListedMachine } from "@patina/endpoints";
 import { appNamed, AppNames } from "@patina/placement";
 import type { Clock } from "../clock.js";
@@ -6,7 +9,7 @@ import type { Clock } from "../clock.js";
 /** Each change replaces this record, which discards the cached list. */
 interface App {
   readonly version: number;
-  /** Computed when it is first read. */
+  /** The app's machines in all regions. The first caller that needs the list stores it here. */
   cachedList?: readonly ListedMachine[];
 }
 

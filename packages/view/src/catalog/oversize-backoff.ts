@@ -1,6 +1,7 @@
 /**
- * Decides when the catalog of all apps loads a region again that had too many machines for it. The region will probably
- * send them all in vain once more, so the pause is long.
+ * An agent's catalog of all apps holds only a limited number of machines. If a region's machines exceed that limit, the
+ * catalog drops the region, and this class decides when to load it again. The region will probably still be too large,
+ * and send its machines in vain, so the pause is long.
  */
 
 /**

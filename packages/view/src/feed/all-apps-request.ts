@@ -30,10 +30,11 @@ export class AllAppsRequest {
     const isStillWanted = (): boolean => request === this.#latestRequest;
     this.#outbox.followAll(wantsAllApps);
     if (!wantsAllApps) return;
+    // There is no list of apps on a router, or on an agent that is still catching up with its region.
     const allApps = this.#context.options.source.apps?.();
     allApps?.then(
       (apps) => {
-        // Recently changed apps go first, because a subscriber that has switched from another agent lacks only those.
+        // A subscriber that has just failed over from another agent lacks only the recent changes, so those go first.
         if (isStillWanted()) this.#outbox.load([...this.#context.recent.apps(), ...apps]);
       },
       () => {

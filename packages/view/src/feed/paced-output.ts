@@ -1,10 +1,10 @@
 /**
- * Writes a feed's messages to one subscriber, and says how much more may be written. The send window limits the
- * unacknowledged characters. The more urgent a message is, the further it may exceed the window, so that a small change
- * overtakes bulk data on a slow connection:
+ * Writes app updates to one subscribing agent, and says how much more may be written. As in TCP, a send window limits
+ * the data that the subscriber has not acknowledged. The more urgent a message is, the further it may exceed the
+ * window, so that a small change overtakes bulk data on a slow connection:
  *
  * - A piece of a long message needs room within the window.
- * - A load of all apps may exceed the window by half of `HEADROOM_CHARS`.
+ * - The initial load of a subscriber to all apps may exceed the window by half of `HEADROOM_CHARS`.
  * - Any other update may exceed it by `HEADROOM_CHARS`.
  */
 import type { FeedOutput } from "./source.js";

@@ -1,5 +1,5 @@
 /**
- * The two formats in which a feed sends apps to one subscriber: whole rows, and short records with only some columns.
+ * This agent pushes apps to a subscribing agent in two formats: whole rows, and short records with only some columns.
  * The subscriber's first requests determine them. For example, a worker in iad sends `without: "iad"`, because it has
  * that region in its own replica, and then the `columns` that its endpoint lists need.
  */
@@ -41,6 +41,7 @@ export class SubscriberFormats {
     const without = this.#withoutRegion;
     const only = this.#onlyRegion;
     const { isLegacy } = this;
+    // Subscribers whose formats have the same key share the serialised messages.
     const key = JSON.stringify([without, only, isLegacy, columns && [...columns]]);
     return { key, without, only, columns, isLegacy };
   }

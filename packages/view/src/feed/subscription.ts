@@ -1,6 +1,9 @@
 /**
- * Another agent's subscription to one app. It records which version of the app the subscriber has, and belongs to a
- * topic, which reads and serialises the app once for all subscribers that want the same format.
+ * Another agent's subscription to one app. The subscriber first gets the app's whole state, and after that usually only
+ * patches, so this class records which version of the app the subscriber has.
+ *
+ * The messages come from a "topic", which serialises the app once for all subscribers that want the same format. If the
+ * subscriber changes its format, for example from endpoint columns to whole rows, the subscription switches topics.
  */
 import type { PacedOutput } from "./paced-output.js";
 import type { AppFormat, FeedOptions } from "./source.js";

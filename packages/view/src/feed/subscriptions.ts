@@ -1,6 +1,10 @@
 /**
- * Records the apps that one other agent (the subscriber) wants to have pushed to it. It can subscribe to single apps by
- * name, to all apps (which is called "listing"), or both.
+ * Records the apps that one other agent (the subscriber) wants to have pushed to it. There are two ways to subscribe,
+ * and a subscriber may use both at once:
+ *
+ * - By name, as when a client has looked up `shop`. This "named" subscription lasts until the subscriber drops it.
+ * - To all apps, which is called "listing". Each app then gets an "unnamed" subscription when it has to be sent. To
+ *   save memory, a small app's subscription is removed again after the delivery.
  */
 import { asAppError } from "@patina/base";
 import type { PacedOutput } from "./paced-output.js";
@@ -18,7 +22,7 @@ export interface SubscriptionContext {
   readonly formatOf: (wantsRows: boolean) => AppFormat;
 }
 
-/** An app of this size keeps its topic between updates. The topic measures their cost, which throttling needs. */
+/** An app of this size keeps even an unnamed subscription, so that its topic can time its updates for throttling. */
 const KEPT_MACHINES_MIN = 200;
 
 export class Subscriptions {
@@ -115,11 +119,7 @@ export class Subscriptions {
     }
   }
 
-  /**
-   * Records that the subscriber has this version. For a small, unnamed app, it then removes the subscription, or
-   * listing would keep every app in memory. The app's next change creates a new subscription, and sends the whole
-   * state.
-   */
+  /** Records that the subscriber has this version. Removes the subscription of a small, unnamed app. */
   noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
     subscription.deliveredVersion = version;
     subscription.mustSend = false;

@@ -1,9 +1,10 @@
 /**
- * Holds an agent's topics, and decides when their subscribers (`readers`) hear of a change. A topic is one app in one
- * format. It reads the app from the agent's data source once for all its subscribers.
+ * Decides when the agents that subscribe to an app at this agent (`readers`) hear of the app's changes. Subscribers
+ * that want the app in the same format share a "topic", which reads the app from this agent's data once for all.
  *
- * A changed app normally waits in the backlog. If its last update was costly, the app waits for a cooldown instead.
- * After either wait, `#passOnChange` reads the app and notifies the subscribers.
+ * Changes wait briefly, so that a deployment causes a few updates instead of one per machine. Most apps wait in one
+ * shared queue, the backlog. An app whose last update was costly waits for a cooldown of its own, so that it does not
+ * hold up the others. After either wait, `#passOnChange` reads the app and notifies the subscribers.
  */
 import { Backlog } from "../backlog.js";
 import { Cooldowns } from "./cooldowns.js";
@@ -11,7 +12,7 @@ import type { FeedOptions, AppFormat } from "./source.js";
 import { Topic } from "./topic.js";
 
 export interface TopicReader {
-  /** Reports that the app changed at `sinceMs`. `isLate` means that this app's delay is not typical of other apps. */
+  /** Reports that the app changed at `sinceMs`. `isLate` means that the change comes outside the backlog's order. */
   changed(app: string, sinceMs: number, isLate: boolean): void;
   /** Reports that the app's initial state may now be available. */
   mayBegin(app: string): void;
@@ -25,9 +26,7 @@ export class Topics {
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
-  /** The ordinary queue of changed apps. */
   readonly #backlog: Backlog;
-  /** A rate limit for each app. After a costly update, the app's next change waits here instead of in the backlog. */
   readonly #cooldowns: Cooldowns;
   /**
    * The "withheld" apps, each with the time of its change. An app is withheld if it has changed, but the source cannot

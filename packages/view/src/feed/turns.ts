@@ -1,7 +1,7 @@
 /**
- * Schedules a feed's sending work. Subscribers take turns within short time slices, so that none blocks the others or
- * the event loop. Changes have priority over initial loads, so that many subscribers reconnecting at once do not delay
- * updates.
+ * One agent may push app updates to thousands of subscribing agents. This scheduler serves them in turns, within short
+ * time slices, so that none blocks the others or the event loop. Changes have priority over initial loads, so that many
+ * subscribers reconnecting at once do not delay updates.
  */
 import type { Clock } from "../clock.js";
 

@@ -1,7 +1,7 @@
 /**
- * The apps that a feed has yet to send to one subscriber, either because they have changed or because they were newly
- * subscribed. The queue holds only names and times. An app's state is read when it is sent, so ten changes of a queued
- * app result in one message.
+ * The apps that this agent has yet to push to one subscribing agent: those that have changed, and newly subscribed apps
+ * whose initial state is due. The queue holds only names and times. An app's state is read when it is sent, so ten
+ * changes of a queued app result in one message.
  */
 
 /** If a subscriber to all apps has more unsent changes than this, it is disconnected and starts over. */
@@ -15,7 +15,7 @@ const URGENT_FIRSTS_MAX = 4;
 export class UpdateQueue {
   /** The time of each app's oldest unsent change, with the oldest first. */
   readonly #changed = new Map<string, number>();
-  /** The same for changes that the feed held back, such as in a cooldown. They would break the order of `#changed`. */
+  /** The same for changes that were throttled before being queued. Their old times would break `#changed`'s order. */
   readonly #late = new Map<string, number>();
   readonly #initialStates = new Set<string>();
 

@@ -1,8 +1,9 @@
 /**
- * A send window that limits the unacknowledged data from a feed to one subscriber. Without it, the kernel would buffer
- * megabytes, and on a slow connection a small change would wait behind them for seconds. The feed regularly sends a
- * `mark` message with its position in the stream, which the subscriber acknowledges. The window grows only while the
- * acknowledgements return promptly.
+ * A send window that limits the unacknowledged data which this agent pushes to one subscribing agent. Without it, the
+ * kernel would buffer megabytes, and on a slow connection a small change would wait behind them for seconds.
+ *
+ * After about every `PIECE_CHARS` characters, the sender adds a `mark` message with its position in the stream, which
+ * the subscriber acknowledges. The window grows only while the acknowledgements return promptly.
  */
 import type { Clock } from "../clock.js";
 import { PIECE_CHARS } from "./topic-messages.js";

@@ -1,6 +1,7 @@
 /**
- * Schedules a link's retries of the apps that its agent could not send. An agent that rejected an app for lack of room
- * does not send it by itself later, so the link requests it again after 1, 2, 4, 8 and then every 16 seconds.
+ * When this agent subscribes to an app at another agent, the reply may be a failure, for example because the other
+ * agent has too many subscriptions. That agent will not send the app by itself once it has room, so this class requests
+ * the app again after 1, 2, 4, 8 and then every 16 seconds.
  */
 const RETRY_MIN_MS = 1000;
 const RETRY_MAX_MS = 16_000;

@@ -1,7 +1,7 @@
 /**
- * Decides when a router treats a region as lost, so that traffic goes to other regions. Only contact on the router's
- * link counts, and not the age of any data. A region that comes back is `returning` for a while, so that a flapping
- * link does not move traffic back and forth.
+ * Decides when a router (global index server) treats a region as lost, so that traffic goes to other regions. Only
+ * contact over the router's connection (link) to the region counts, and not the age of any data. A region that comes
+ * back is `returning` for a while, so that a flapping link does not move traffic back and forth.
  *
  *   live ──no contact for lostAfterMs──► lost ──contact──► returning ──contact for returnAfterMs──► live
  *                                         ▲──no contact for lostAfterMs──┘

@@ -38,7 +38,8 @@ export class Failover<Part> {
   switchTo(peer: Peer<Part>): void {
     const { peers, mirror, pinger } = this.#link;
     const outgoing = peers.primary;
-    // `isUnlisted` marks a primary that its cluster no longer lists. A peer that was primary before may still have it.
+    // This flag marks a primary that is missing from its region's list of agents. It is kept up to date only for the
+    // primary, so clear any value that is left from the last time that this peer was the primary.
     peer.isUnlisted = false;
     const isSwitchingBack = peer === this.#formerPrimary;
     if (isSwitchingBack) this.#formerPrimary = undefined;

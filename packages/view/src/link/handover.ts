@@ -1,6 +1,7 @@
 /**
- * After a region is restored from a backup, a router may serve the region's earlier data for a short handover period.
- * This class remembers when that period began. Each restore increases the region's generation number.
+ * A router (global index server) may learn that a region was restored from a backup before it has fetched the restored
+ * machines. For a short handover period, it therefore keeps serving the machines that it had cached. This class
+ * remembers when that period began. Each restore increases the region's generation number.
  */
 import type { Clock } from "../clock.js";
 

@@ -10,8 +10,8 @@ export interface QuerySpec {
   readonly sql: string;
   readonly params: LiveParams;
   /**
-   * The format of rows. `typed` is for Corrosion's clients, and uses `typedCellsText`. `ranked` adds a number to sort
-   * by, if the query has an ORDER BY.
+   * The format of rows. `typed` tells the integer 1 from the real 1.0, for clients of Corrosion, a service whose API
+   * Patina also serves. `ranked` adds a number to sort by, if the query has an ORDER BY.
    */
   readonly form: "plain" | "typed" | "ranked";
 }

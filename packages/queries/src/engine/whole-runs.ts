@@ -131,7 +131,7 @@ export class WholeRuns {
   ): string[] | undefined {
     // Incremental updates run in a thread that cannot be killed, so the work for each row must be cheap.
     if (matchesMax === COLLECT_NO_MATCHES || !isCheap) return undefined;
-    // A query has no `matchesSql` if each match is a result row's key. `#readRows` has then read all matches already.
+    // In a plain join, the result rows' keys are the matches. Updates are possible, and nothing is left to collect.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
     const groupSizes = new Map<string, number>();

@@ -43,7 +43,7 @@ export interface ClientOptions {
 const KEEP_ALIVE = " ";
 
 export class LiveClient implements AsyncGenerator<string, void, void> {
-  /** Whether the client has asked for `mark` lines, which say when its rows are consistent; see `marks.ts`. */
+  /** Whether the client has asked for `mark` lines, which say when its rows equal the result at one commit. */
   readonly isMarked: boolean;
   readonly #queue: LineQueue;
   readonly #onGone: () => void;

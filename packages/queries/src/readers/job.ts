@@ -1,7 +1,7 @@
 /**
- * Supervises one piece of work in `ReaderPool`, such as a query, and cleans up after it exactly once. The pool moves
- * the job through three stages: `queued` until it may have a child process, `starting` until that process is ready, and
- * `running`. At any stage, the deadline or the caller's signal can make it fail.
+ * An agent runs users' SQL in a pool of child processes (_readers_). A job supervises one piece of that work, such as a
+ * query, and cleans up after it exactly once. It is `queued` until it may have a process, `starting` until that process
+ * is ready, and then `running`. At any stage, the deadline or the caller's signal can make it fail.
  *
  * A failure kills the process only if the job is running. A process that is still starting is kept for the next job.
  * Otherwise a caller whose timeout is shorter than a process's start would never get a result.

@@ -1,7 +1,8 @@
 /**
- * The main loop of a child process of `ReaderPool`. It runs one query at a time on a read-only connection, and also
- * plans schema changes and makes trial runs (_rehearsals_) of costly transactions. Rows are sent to the agent as
- * batches of formatted lines, and only on request, so that they do not pile up in memory for a slow client.
+ * An agent runs users' SQL in child processes, so that it can kill a runaway query. This is the main loop of such a
+ * process. It runs one query at a time on a read-only connection, and also plans schema changes and makes trial runs
+ * (_rehearsals_) of costly transactions. Rows are sent to the agent as batches of formatted lines, and only on request,
+ * so that they do not pile up in memory for a slow client.
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { TrialRunner } from "@patina/database";

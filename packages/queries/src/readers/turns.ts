@@ -1,7 +1,7 @@
 /**
- * The queue of `ReaderPool`, which decides whose SQL gets a child process next. A _turn_ is the use of one process.
- * Callers are served in rotation, and a caller with nothing running goes first, so that
- * one caller with many queries cannot keep the others waiting.
+ * An agent has only a few child processes for users' SQL, and this queue decides who gets one next. A _turn_ is the use
+ * of one process. API callers are served in rotation, and a caller with nothing running goes first, so that one caller
+ * with many queries cannot keep the others waiting.
  */
 import { AppError } from "@patina/base";
 

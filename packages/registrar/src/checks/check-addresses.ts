@@ -1,15 +1,17 @@
 /**
- * Chooses the IP addresses to which a health check connects when its target is the worker itself. The worker's
- * addresses are looked up in the background, so its checks keep passing while DNS is down, or behind NAT. Checks of
- * other hosts resolve their names as usual.
+ * Most health checks probe a service on their own host (the worker), by the name that the worker advertises. That name
+ * may be unusable from the host itself, because DNS is down, or because it points to a public address outside a NAT.
+ * This file supplies IP addresses that were looked up in the background, so that such checks keep passing.
  */
 import type { WorkerLocation } from "../worker-address.js";
 import type { AddressLookup } from "./connection.js";
 
 /**
- * If a check names no host (`isImplied`), it may also use the worker's own interface. The advertised address still
- * comes first, because a registrar in a container has different interfaces from its worker. A check that explicitly
- * names the worker gets only the addresses to which that name last resolved.
+ * Returns a function that lists the IP addresses to try for a host. For any host other than the worker, the list is
+ * empty, which means that the name is resolved as usual.
+ *
+ * The worker's name gives the addresses to which it last `resolved`. If the check itself names no host (`isImplied`),
+ * local addresses (`inner`) are tried too. They come last, because inside a container they are not the worker's.
  */
 export function addressLookupFor(worker: WorkerLocation, isImplied: boolean): AddressLookup {
   return (host) => (host === worker.host ? [...worker.resolved, ...(isImplied ? worker.inner : [])] : []);

@@ -56,7 +56,7 @@ export class RunningCheck {
   readonly #worker: WorkerLocation;
   readonly #events: CheckEvents;
   readonly #stopped = new AbortController();
-  /** The status and output, with the number of consecutive successes or failures. */
+  /** The status and output, with the count of consecutive successes or failures that the thresholds apply to. */
   #tally: Tally;
   #hasResult: boolean;
   /** The timer for the next probe, or for the expiry of a TTL check. */

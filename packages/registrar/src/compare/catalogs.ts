@@ -13,7 +13,7 @@ import { type Difference, isNamedBy } from "./differences.js";
 import { compareOnce, type PatinaSide, type Round } from "./round.js";
 import { blindRegistrar } from "./unsupported.js";
 
-/** Selects what each worker's registrar for Consul has reported with its lease, unless that lease has expired. */
+/** On each host, a registrar copies Consul's services to Patina. This selects the running registrars' own reports. */
 const REGISTRAR_REPORTS_SQL =
   "SELECT worker, report FROM _patina_rows__patina_registrars WHERE source = 'consul' AND NOT lapsed";
 
@@ -54,7 +54,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   const requestedServices = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
   const datacenter = new Datacenter(pair.consul, pair.datacenter);
   const isAccepted = (it: Difference): boolean => pair.accept.some((pattern) => isNamedBy(pattern, it));
-  // The first round reads the requested services, and each later round reads only those that still differ.
+  // `check` is repeated until nothing differs or the time is up. Later rounds read only the services that still differ.
   let wanted = requestedServices;
   const keyOf = ({ service, node, id, field }: Difference): string => JSON.stringify([service, node, id, field]);
   const { unsupportedFields, ...found } = await persistentFindings<Round>(

@@ -19,7 +19,9 @@ export interface ConsulAgentOptions {
   readonly address: string;
   /** Answers every read that is not about this worker's registrations. */
   readonly catalog: CatalogRelay;
+  /** Where the registrations are saved across restarts. */
   readonly place: StateLocation;
+  /** How the server describes itself to clients, for example its node name and datacenter. */
   readonly self: Self;
   readonly say: Say;
 }

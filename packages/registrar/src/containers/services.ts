@@ -50,6 +50,7 @@ function buildService(
 ): DiscoveredService {
   const { container, labels, settings } = context;
   const say = (problem: string): void => context.say(`of ${name} ${problem}`);
+  // `place` is the address and port to register, or undefined if no other host can connect.
   const { place, problem } = reachableAddressOf(container, port, settings);
   if (problem !== undefined) say(problem);
   if (place?.port === 0) say("has no port: name it with patina.port");
@@ -60,8 +61,8 @@ function buildService(
   const meta = metaFromLabels(labels);
   const check = place && isMain ? ownCheck(labels["patina.check"]) : undefined;
   const weight = labels["patina.weight"];
-  const { service, unfollowed } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");
-  for (const text of unfollowed) say(`has a setting without effect: ${text}`);
+  const { service, unfollowed: ignored } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");
+  for (const text of ignored) say(`has a setting without effect: ${text}`);
 
   // The labels `SERVICE_CHECK_*` come from Registrator, a tool for Consul. They are parsed separately, because they get
   // Consul's defaults, and an invalid one must not remove the service. The suffix keeps their ids apart from the id of

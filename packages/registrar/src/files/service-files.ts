@@ -1,7 +1,9 @@
 /**
- * The registrar's source for `--services`, which reads service definitions from the files in a directory. If a file
- * becomes invalid, its last valid services stay registered, so that a typo does not take them out of traffic. Those
- * definitions are saved, and so also survive a restart.
+ * With `--services DIR`, the registrar keeps one row in Patina for each service that the directory's files define.
+ * `watch` wakes the registrar when the files change, and the registrar then calls `list`.
+ *
+ * If a file becomes invalid, its last valid services stay registered, so that a typo does not take them out of traffic.
+ * Those definitions are saved, and so also survive a restart.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -33,8 +35,8 @@ export class ServiceFiles implements Source {
   #onChanged: (() => void) | undefined;
 
   /**
-   * `takesReports` says whether services can update TTL checks. Throws `config-invalid` if the saved state is
-   * unreadable.
+   * `place` says where the last valid definitions are saved, and `takesReports` whether services can update TTL checks.
+   * Throws `config-invalid` if the saved state is unreadable.
    */
   constructor(dir: string, place: StateLocation, takesReports: boolean, hclProgram?: URL) {
     this.#hclProgram = hclProgram;
@@ -81,8 +83,8 @@ export class ServiceFiles implements Source {
     const { services, checks, problems } = joined(byPath, this.#takesReports);
     const readProblems = [...readings.values()].flatMap(({ problem }) => problem ?? []);
     const saveProblems = this.#lastValid.save();
-    // If a file has been invalid ever since the first scan, any existing row might belong to it, and must be kept. The
-    // exception is a service that an earlier run has saved, because that service's file is known.
+    // The registrar deletes the row of an unlisted service, unless `mayHave` returns true. If a file has been invalid
+    // since the first scan, any row might belong to it, except those whose file an earlier run has recorded.
     const hasUnknownContent = [...contents.values()].includes(UNKNOWN_CONTENT);
     return {
       services,

@@ -7,7 +7,8 @@
  * 2. A service that is still missing is dropped only if Consul, asked directly, says that it is gone.
  * 3. Any change must appear in two consecutive polls.
  *
- * `FollowedConsul` calls the methods one at a time. An "entry" is a service with the results of its checks.
+ * A restarted process has confirmed nothing yet, although its rows still exist. `resolveRows` therefore repeats
+ * `update` until every row is accounted for. Calls of these methods must not overlap.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AbsenceChecks } from "./absence-checks.js";
@@ -25,7 +26,7 @@ const POLLS_MAX = 200;
 export type Names = ReadonlyMap<string, string>;
 
 export class ConfirmedServices {
-  /** The confirmed entries, by service id. The map stays the same object for as long as nothing changes. */
+  /** The confirmed services with their checks' results, by id. This stays the same object while nothing changes. */
   entries: Entries = new Map();
   /** Whether the last poll left no change waiting to be confirmed. */
   isSettled = false;
@@ -78,10 +79,7 @@ export class ConfirmedServices {
     this.isSettled = !view.hasPendingChanges && areAlike(agreedEntries, polledEntries);
   }
 
-  /**
-   * Polls until the service of each row is confirmed as present or gone. Call this before copying `entries` to the
-   * rows: after a restart, `entries` is empty, and copying it would delete every row.
-   */
+  /** Polls until each row's service is confirmed as present or gone. Call this before copying `entries` to the rows. */
   async resolveRows(rows: Names): Promise<void> {
     this.#namesInRows = rows;
     this.#absences.forgetDeletedRows(rows);
@@ -90,8 +88,7 @@ export class ConfirmedServices {
       const hasPolled = this.#lastPollEntries !== undefined;
       if (unresolved.length === 0 && hasPolled) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
-      // The view notices a missing service only if it knows the service. A service that vanished before the first poll
-      // is unknown to the view, so announce its id.
+      // A service that vanished before the first poll was never seen, so it counts as missing only once it is expected.
       for (const id of unresolved) this.#viewWithoutReloads.expect(id);
       await delay(CONFIRM_AFTER_MS);
       await this.update();

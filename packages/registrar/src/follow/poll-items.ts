@@ -1,6 +1,7 @@
 /**
- * Represents one poll of a Consul agent as a set of "items", one for each service and each check, so that polls are
- * easy to compare. It also recognises the difference between two polls that only `consul reload` can cause.
+ * Patina can mirror a Consul agent's services by polling that agent. `consul reload` briefly removes all services and
+ * checks, which must not be mistaken for their deregistration. This file represents a poll as a set of "items", one for
+ * each service and each check, and recognises a reload from two consecutive polls.
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
 import { type Items, LOST_AT_ONCE } from "./possible-reload.js";
@@ -12,7 +13,10 @@ export function itemsOf(services: readonly ListedService[], checks: readonly Lis
   return new Set([...services.map(({ ID }) => serviceItem(ID)), ...checks.map(({ CheckID }) => checkItem(CheckID))]);
 }
 
-/** A reload is certain if many checks have come or gone while their services stayed. */
+/**
+ * A reload is certain if many checks (`LOST_AT_ONCE`) have come or gone while their services stayed. A service that
+ * crashes or is deregistered disappears together with its checks.
+ */
 export function provesReload(knownChecks: Iterable<ListedCheck>, previousPoll: Items, poll: Items): boolean {
   const reloadedChecks = [...knownChecks].filter(({ CheckID, ServiceID }) => {
     const check = checkItem(CheckID);

@@ -3,17 +3,16 @@
  * cause may be `consul reload`, which first removes all items and then restores them. For example, polls that list 300,
  * 120, 0, 90 and 300 items show a reload, whereas 300, 299, 299, 299 and 299 show a real loss.
  *
- * Each `PossibleReload` is the wait for one group of items that went missing together.
+ * Each `PossibleReload` is the wait for one group of items that went missing together. Three signs of a reload make the
+ * wait start over: many more items vanish, awaited items return, or many checks come or go without their services.
+ * Services in a crash loop can imitate the first two signs, and must not extend the wait forever.
  */
 
 /** The wait is over after this many consecutive calm polls. A poll is calm if it shows no sign of a reload. */
 const CALM_POLLS = 3;
 /** Losing this many items between two polls suggests a reload. A deploy removes fewer. */
 export const LOST_AT_ONCE = 20;
-/**
- * How many later mass losses may count as further reloads. One reload can directly follow another. But services in a
- * crash loop also cause repeated mass losses, and must not extend the wait forever.
- */
+/** One reload can directly follow another. Beyond this many further mass losses, the cause may be a crash loop. */
 const FURTHER_RELOADS_MAX = 2;
 
 /** A set of services and checks, each written as `service ID` or `check ID`. */

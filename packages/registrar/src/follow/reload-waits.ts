@@ -18,6 +18,7 @@ export class ReloadWaits {
     return this.#waitByMissingItem.size + this.#waitByNewService.size > 0;
   }
 
+  /** Takes in one poll. `present` has the items that the poll lists, and `poll.missing` the known items it lacks. */
   observe(poll: Omit<PollDifference, "lostCount">, present: Items, newServiceIds: readonly string[]): void {
     const newlyMissing = [...poll.missing].filter((item) => !this.isMissing(item));
     this.#advanceWaits({ ...poll, lostCount: newlyMissing.length }, present);

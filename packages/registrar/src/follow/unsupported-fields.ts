@@ -16,6 +16,7 @@ export interface UnsupportedField {
 
 const UNKNOWN = { support: "unsupported", note: "Patina does not know this field" };
 
+/** `listed` is an object from Consul's API, and `part` says whether it is a service, a check or a node. */
 export function unsupportedFieldsIn(part: keyof typeof LISTED_FIELDS, listed: Listed): UnsupportedField[] {
   const table = LISTED_FIELDS[part];
   return Object.entries(listed).flatMap(([field, value]) => {

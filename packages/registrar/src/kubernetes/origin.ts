@@ -40,8 +40,8 @@ function fingerprintOf(certificate: string | Buffer): string {
 }
 
 /**
- * Throws if rows under this cluster name came from another cluster. It checks all namespaces, because a lease for the
- * whole cluster covers all of them.
+ * Throws if rows under this cluster name came from another cluster. It checks all namespaces, because a heartbeat for
+ * the whole cluster covers all of them. `columns` are those of `machines`, the table with the pods' rows.
  */
 export async function refuseForeignRows(
   client: PatinaClient,

@@ -1,15 +1,14 @@
 /**
- * Builds the SQL statements that update a live query (a SQL subscription) _by key_: when a row changes, they reread
- * only the part of the result that depends on that row. `Increments` runs them.
- *
- * A _source_ is a table in the FROM clause. A _match_ is one combination of source rows that the FROM clause yields,
- * written as their primary keys. A changed row affects the matches that contained its key before, and those that
- * contain it now. The statements are therefore the user's query with the key columns added, and with a condition on one
- * key:
+ * Builds the SQL statements that update a live query (a SQL subscription) _by key_: when host 2 changes, they reread
+ * only the part of the result that depends on host 2. To know which part that is, the query remembers its _matches_,
+ * the primary keys of the rows that it has joined, such as (task 7, host 2).
  *
  *   SELECT t.id, h.name FROM tasks t JOIN hosts h ON h.id = t.host          the user's query
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
+ *
+ * Such a statement is a `rowsSql`. With a LEFT JOIN, GROUP BY or LIMIT, the result rows do not show every match. Only
+ * then is there also a `matchesSql`, which reads just the matches.
  */
 import { conjunctsOf } from "@patina/database/threads";
 import { type Equalities, equalitiesOf } from "./equalities.js";
@@ -17,11 +16,7 @@ import { KeyedSql } from "./keyed-sql.js";
 import type { SelectParts } from "./select-parts.js";
 import { chooseStrategy, type PlanContext, type Unit } from "./update-strategy.js";
 
-/**
- * The statements for one query, at three scopes: the whole result, one row of a table (`sources`), and one GROUP BY
- * group (`group`). At each scope, `rowsSql` reads result rows, and `matchesSql` reads matches. Every `matchesSql` is
- * undefined if the result rows already show all matches, as in the query above.
- */
+/** The statements for the whole result, for one row of each table (`sources`), and for one GROUP BY group. */
 export interface KeyedPlan {
   /**
    * How much is recomputed when a changed row affects some matches:
@@ -68,8 +63,6 @@ export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan
   const { unit, groupBy, matchFilters, isEachMatchAResultRow } = strategy;
 
   const builder = new KeyedSql(query, groupBy, context.textOf);
-  // In a plain join like the one above, the result rows already show all matches. A LEFT JOIN, GROUP BY or LIMIT needs
-  // a separate statement for them.
   const selectMatches = (conditions: readonly string[]): string | undefined =>
     isEachMatchAResultRow ? undefined : builder.selectMatches(matchFilters, conditions);
 

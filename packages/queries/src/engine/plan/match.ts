@@ -1,14 +1,13 @@
 /**
- * Encodes the _matches_ of live queries (SQL subscriptions) as strings, so that they can be keys of maps. A match is
- * one combination of table rows that a query joins; the engine remembers them to find the result rows that a changed
- * row affects. The string has one line for the primary key of each table. Unless each match is its own result row, a
- * last line has the GROUP BY values of its group.
+ * A live query (a SQL subscription) remembers which table rows it has joined, to find the results that a change
+ * affects. In `tasks JOIN hosts`, task 7 with host 2 is one such _match_. This file encodes a match as a string, so
+ * that it can be the key of a map. The string has one line for each table's primary key: one for 7, and one for 2.
  */
 import type { SqlValue } from "@patina/base";
 import { keyText } from "../value-text.js";
 import type { KeyedPlan } from "./keyed-plan.js";
 
-/** Reads the match that begins at column `start` of a row. */
+/** Reads the match that begins at column `start` of a row. `sources` are the tables in the query's FROM clause. */
 export function matchText({ sources, unit }: KeyedPlan, row: readonly SqlValue[], start: number): string {
   let at = start;
   const lines = sources.map(({ key: keyColumns }) => {
@@ -16,6 +15,7 @@ export function matchText({ sources, unit }: KeyedPlan, row: readonly SqlValue[]
     at += keyColumns.length;
     return keyText(keyValues);
   });
+  // If the result cannot be updated row by row, a last line holds the match's GROUP BY values, if any.
   if (unit !== "row") lines.push(keyText(row.slice(at)));
   return lines.join("\n");
 }

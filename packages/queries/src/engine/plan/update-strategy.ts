@@ -62,8 +62,8 @@ function chooseUnit(query: SelectParts, context: PlanContext): { unit: Unit; gro
  * task 7 into the result. The engine can find task 7 only if it has tracked that match despite the condition.
  */
 function filtersBeforeLeftJoins(query: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
-  // A condition qualifies if it compiles without the left-joined (optional) tables. In `query.sources`, those tables
-  // always come last, so cut the FROM clause off after the last non-optional table.
+  // Cut the FROM clause down to `FROM tasks`, and keep the conditions that still compile. Only queries whose
+  // left-joined (optional) tables all come last get here, so the cut is right after the last other table.
   const lastInnerSource = query.sources.findLast(({ isOptional }) => !isOptional);
   const inner = `SELECT 1 FROM ${textOf(lastInnerSource?.fromSoFar ?? [])}`;
   if (!compiles(inner)) return undefined;

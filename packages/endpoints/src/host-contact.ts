@@ -1,7 +1,7 @@
 /**
  * Tracks how long one host of this region has been unreachable, and derives its "presence", which decides whether its
  * machines get traffic. Grace periods keep routine events from moving traffic. For example, an agent that stops for an
- * upgrade has a minute to return. `WorkerHealth` keeps one `HostContact` per host.
+ * upgrade has a minute to return.
  *
  *   the host's agent is             presence
  *   reachable                       `up`

@@ -7,7 +7,7 @@
  * 3. does the same for unconfirmed workers, whose latest changes may be missing, if other workers can replace them;
  * 4. chooses the machines that get traffic.
  *
- * Ordering and filtering for a particular client happen later, in `callerList`.
+ * Ordering and filtering for a particular client happen later.
  */
 import { demoteUnconfirmed, hasUnconfirmed } from "./demotion.js";
 import type { EndpointRules } from "./endpoint-rules.js";

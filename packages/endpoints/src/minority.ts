@@ -1,6 +1,6 @@
 /**
  * Determines whether this agent is in a minority: it reaches less than half of its region, so it may itself be
- * isolated. `WorkerHealth` then stops assuming that unreachable (`silent`) hosts are down.
+ * isolated. The agent then stops assuming that unreachable (`silent`) hosts are down.
  */
 import { isUpFor } from "@patina/base";
 import { type ObservedHost, votes } from "./host-states.js";

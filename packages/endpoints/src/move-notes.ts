@@ -34,7 +34,7 @@ export interface MoveNote {
   readonly origin?: string;
   /** The move is unfinished: another region may still have an old row, so this note must not expire. */
   readonly open?: true;
-  /** When fra's lost row was restored from iad's copy. The restored row lacks all changes since the move. */
+  /** Set if fra lost its row: the time at which it was restored from iad's copy, which lacks all later changes. */
   readonly copied?: number;
   /**
    * Set once the move is old enough for the global index, which lists each app's regions, to know of it.

@@ -1,6 +1,6 @@
 /**
  * Follows one peer (another agent of the region) that has had trouble lately, to tell whether this agent can trust its
- * copy of the peer's rows. `Confirmation` updates it every second. There are three causes for distrust:
+ * copy of the peer's rows. It is updated every second. There are three causes for distrust:
  *
  * - `late`: the peer's changes have been overdue for 5 s, and lag by over 8 s. This ends when the lag is below 3 s.
  * - `returning`: the peer was declared dead. This ends when its changes up to its return have arrived.
@@ -73,6 +73,7 @@ export class PeerTrouble {
     this.#updateFlapping(peer, observer, nowMs);
     if (this.#isFlapping) return "flapping";
     if (this.#deadAtMs !== undefined) return "returning";
+    // If this agent's whole replica is behind, the lag says nothing about this particular peer.
     return this.#isLagging && observer.isCurrent ? "late" : undefined;
   }
 
@@ -111,6 +112,7 @@ export class PeerTrouble {
       this.#isOutOfContact = true;
     } else if (this.#isOutOfContact) {
       const haveChangesArrived = !isLate && this.#deadAtMs === undefined;
+      // Up for "work" means that gossip finds the peer alive, and no longer suspects it.
       if (isUpFor("work", state) && haveChangesArrived) {
         this.#isOutOfContact = false;
         this.#backAtMs = nowMs;

@@ -1,7 +1,7 @@
 /**
- * Counts how much capacity a region has for an app now, and how much it would have without failures. `sharesOf` uses
- * the counts to split a client's traffic between regions. A machine's `reason`, if it has one, names a problem that
- * takes its traffic away, such as a drained or unreachable worker.
+ * Counts how much capacity a region has for an app now, and how much it would have without failures. A region that has
+ * lost most of its capacity can then pass some traffic to other regions. A machine's `reason`, if it has one, names a
+ * problem that takes its traffic away, such as a drained or unreachable worker.
  */
 import type { ListedMachine } from "./judge.js";
 import { canFailOpen, isFailing } from "./out.js";

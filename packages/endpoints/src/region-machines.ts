@@ -18,6 +18,7 @@ export interface RegionMachines {
   readonly out?: Out;
   /** Missing for a live region. */
   readonly contact?: Contact;
+  /** How far this report may be out of date. */
   readonly ageMs?: number;
 }
 

@@ -1,8 +1,8 @@
 /**
- * Lets an agent that can reach less than half of its region find out whether the other hosts are down, or only gossip
- * is blocked. Every agent in this situation polls all routers. Each router responds with a "roll", the list of that
- * region's agents that have polled it recently. A host that is on no roll is probably down, so `WorkerHealth` hides its
- * machines.
+ * An agent that can reach less than half of its region cannot tell whether the other hosts are down, or only gossip is
+ * blocked. To find out, every agent in this situation polls the routers (the global index servers). Each router
+ * responds with a "roll", the list of that region's agents that have polled it recently. An unreachable host that is on
+ * no roll is probably down, so its machines lose their traffic.
  */
 
 export const ROLL_CALL = {
@@ -14,7 +14,7 @@ export const ROLL_CALL = {
   validMs: 6000,
   /**
    * A router provides no roll if more agents of a region poll it, and a larger minority requests none. The unreachable
-   * hosts then stay in the state `doubted`.
+   * hosts then get the benefit of the doubt, and keep their traffic.
    */
   agentsMax: 64,
 } as const;

@@ -1,7 +1,7 @@
 /**
- * Validates the names under which users' own schedulers hold leases. A lease is a sign of life that the scheduler keeps
- * renewing, and covers the machines whose ids begin with `WORKER/NAME/`. `RegistrarLeases` tracks these leases together
- * with those of Patina's registrars, so their names must not collide.
+ * Validates the names under which users' own schedulers hold leases. A scheduler keeps renewing its lease as a sign of
+ * life. If it stops, the machines whose ids begin with `WORKER/NAME/` become unhealthy. Patina's built-in registrars,
+ * such as the one for Docker, hold leases in the same way, so a scheduler must not use their names.
  */
 
 /**

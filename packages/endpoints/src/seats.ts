@@ -33,9 +33,9 @@ export function assignSeats(regions: readonly Candidate[]): Map<Candidate, Seats
   // `normalSize` is the number of machines that would serve this client if nothing had failed.
   const { normalSize, reason } = estimateDemand(regions, nearest);
   for (const region of further) {
-    // Skip a region with stale data, unless the nearest region's data is stale too. An outage of the global index can
-    // make all data stale. Without the exception, every further region would then be skipped. If a large region were
-    // lost as well, a tiny nearest region would get all of its traffic.
+    // Do not divert traffic from machines that we know to be current to machines that may be gone. If the nearest
+    // region's data is stale too, as during an outage of the global index, still spread the load rather than overload
+    // that region.
     if (region.hasStaleData && !nearest.hasStaleData) continue;
     const missingSeats = targetTotalSeats(normalSize, region) - totalSeats;
     const seats = Math.min(region.capacity, missingSeats);

@@ -2,8 +2,9 @@
  * Reports which share of one client's traffic for an app each region gets, and why. Normally the nearest region gets
  * all of it. If that region has lost too many machines, some traffic "spills" to further regions.
  *
- * This file counts each region's machines, has `seats.ts` hand out "seats" (one machine's worth of traffic each), and
- * converts the seats to shares. For example, regions with 2 and 3 seats get 40% and 60%.
+ * Traffic is handed out in "seats", each one machine's worth. Suppose that only 2 of iad's 10 machines work. iad gets 2
+ * seats, and fra adds 3 to reach half of iad's normal size, so their shares are 40% and 60%. This file counts the
+ * machines for that calculation, and converts the resulting seats to shares.
  */
 import type { ListedMachine } from "./judge.js";
 import type { Out } from "./out.js";

@@ -2,11 +2,12 @@
  * A machine that moves between regions can have a row in several of them. Each region keeps a note about the move, and
  * normally the latest note decides which row is listed. This file makes one exception:
  *
- * 1. A machine moves from iad to fra, and fra notes "arrived here".
- * 2. iad cancels the move by writing a later "arrived here", as if the machine had come back. fra does not hear of it.
- * 3. iad's row is then deleted. fra still has its own row, and lets the app update that row.
+ * 1. A move from iad to fra is interrupted. Both regions have the row, and fra has noted "arrived here".
+ * 2. An operator cancels the move while fra is unreachable. A cancellation is recorded like a move back, so iad writes
+ *    a later "arrived here".
+ * 3. A user deletes iad's row before fra has heard of the cancellation.
  *
- * The latest note now points to iad, which has no row. The row in fra must be listed, or the machine would vanish.
+ * The latest note now points to iad, which has no row. fra's row is listed instead, since it may be a running machine.
  */
 import { isOpenHere, isSameLife, type RegionNote } from "./move-notes.js";
 import type { RegionMachines } from "./region-machines.js";

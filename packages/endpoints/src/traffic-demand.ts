@@ -1,7 +1,9 @@
 /**
- * Estimates how many machines would serve a client if nothing had failed, so that `seats.ts` knows how much capacity to
- * find elsewhere. Suppose that the client normally uses iad's 100 machines, iad is unreachable, and the next region has
- * only 4. The estimate is 100: the size of the largest region that is at least as near as the one now serving.
+ * Suppose that a client normally uses iad's 100 machines, iad is unreachable, and the next region, fra, has only 4. To
+ * avoid overloading fra, the traffic must be spread over further regions, which requires knowing how much there is.
+ *
+ * This file estimates that demand as the number of machines that would serve the client if nothing had failed. Here it
+ * is 100: the size of the largest region that is at least as near as the one now serving.
  */
 
 export interface SizedRegion {
@@ -26,6 +28,7 @@ interface Demand {
 /** `regions` are in the client's order of preference, and `serving` is the first of them that works. */
 export function estimateDemand(regions: readonly SizedRegion[], serving: SizedRegion): Demand {
   const servingIndex = regions.indexOf(serving);
+  // A lost iad ranks after fra although it is nearer, and then has fra in its `overtakenBy`.
   const nearby = regions.filter(({ overtakenBy }, at) => at <= servingIndex || overtakenBy.includes(serving.name));
 
   const lost = nearby.filter(({ isLost }) => isLost);

@@ -2,7 +2,7 @@
  * Tells apart the hosts that have used one worker name, for example after autoscaling has replaced a host. The name
  * belongs to the oldest of these hosts that is up. Each row belongs to the host that it came from, so that a new host
  * does not make its dead predecessor's machines look healthy. A node's name record, `tenure/NODE`, says when it got the
- * name and when it took it over. See ops/guide/inside/hosts.md#names.
+ * name and when it took it over.
  *
  * For example, host A is `iad-3` until it dies, and host B takes the name over at 10:00. A row of `iad-3` that A wrote
  * stays A's. If another worker wrote the row, it is A's if that was before 10:00, and otherwise B's.

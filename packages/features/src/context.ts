@@ -56,7 +56,7 @@ export interface StandaloneRegion {
 export interface FollowedCatalog {
   readonly catalog: Catalog;
   readonly source: CatalogSource;
-  /** Lets the first requests wait for the catalog, since an agent is ready a moment before it has listed its machines. */
+  /** Lets the first requests wait for the catalog, which finishes loading a moment after the agent is ready. */
   readonly untilLoaded: () => Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-/** Decides whether an agent serves the dashboard. The features `page` (its files) and `overview` (its data) share these rules. */
+/** Decides whether an agent serves the web dashboard. The same rules apply to its files and to its data. */
 import { AppError } from "@patina/base";
 import { z } from "zod";
 import type { RegionalContext } from "./context.js";

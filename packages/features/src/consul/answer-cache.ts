@@ -1,7 +1,7 @@
 /**
- * Caches the responses of the Consul-compatible API for `answers.ts`. They are computed from the catalog, the agent's
- * in-memory list of machines, whose version rises with each change. Identical queries share one cached text, so a
- * change costs one computation however many clients are waiting.
+ * Caches the responses of the Consul-compatible API. They are computed from the catalog, the agent's in-memory list of
+ * machines, whose version rises with each change. Identical queries share one cached text, so a change costs one
+ * computation however many clients are waiting.
  *
  * A response's Consul index is the catalog version at which its text last changed. If version 8 gives the same text as
  * version 7, the index stays 7, so a blocking query is not woken by a change that does not concern it.

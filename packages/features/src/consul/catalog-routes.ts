@@ -52,7 +52,8 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
 async function answer(api: CatalogApi, c: Context, view: View, service?: string): Promise<Response> {
   const { catalog, answers: cache } = api;
   const query = parseQuery(new URL(c.req.url));
-  // The name in the path is not always a service. In `/v1/health/node/iad-1`, it is a node.
+  // The lookup holds the response's cache key, and the function that computes it. It takes the path's name separately
+  // from `service`, because that name can also be a node, as in `/v1/health/node/iad-1`.
   const lookup = questionOf(api, view, query, c.req.param("name") ?? "", service);
   await api.untilLoaded();
   // Subscribe to the app, and wait if newer data for the app is about to arrive.

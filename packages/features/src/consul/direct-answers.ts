@@ -1,7 +1,7 @@
 /**
  * The fast path of the Consul listener. It serves plain lookups of one service, such as `/v1/health/service/web`, from
  * cached text without going through the HTTP framework. Requests that block, fail or are unusual are left to the normal
- * routes in `catalog-routes.ts`.
+ * routes.
  */
 import type { DirectAnswer } from "@patina/api";
 import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";

@@ -1,7 +1,6 @@
 /**
  * Finds the values that a selector in a Consul filter refers to, within one JSON document of a response. For example,
- * `Service.Meta.env` selects one value, and `Checks.Status` selects the status of every check. `filter.ts` parses the
- * rest of the expression, and compares the values.
+ * `Service.Meta.env` selects one value, and `Checks.Status` selects the status of every check.
  */
 import { ConsulError } from "@patina/consul-protocol";
 

@@ -1,6 +1,10 @@
 /**
  * Selects the machines that match the region (`?dc=`) and the tags (`?tag=`) of a Consul query, from the agent's
  * in-memory catalog. `?filter=` is applied later, when the response is formatted.
+ *
+ * The query also affects the health that is reported. Patina fails open: a machine whose worker is unreachable, or
+ * whose row may be outdated, still gets traffic if no other machine can replace it. The catalog must therefore be told
+ * which machines count as replacements for this client.
  */
 import { hasTags, type MachineRow } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
@@ -8,9 +12,6 @@ import type { Instance } from "./documents.js";
 import type { Query } from "./query.js";
 
 export function matchingMachines(catalog: Catalog, query: Query, apps: readonly string[]): Instance[] {
-  // The catalog fails open: a machine whose worker is unreachable, or whose row may be outdated, still gets traffic if
-  // no other machine can replace it. The next two values say which machines count as replacements. They affect only the
-  // reported health. The two filters below select the machines.
   const healthScope = scopeForJudgingHealth(query);
   const canReplace = replacementTest(query);
   return apps.flatMap((app) =>

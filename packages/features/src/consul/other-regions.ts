@@ -1,7 +1,6 @@
 /**
- * Forwards Consul requests about other regions from a worker to a router. A worker's catalog covers only its own
- * region, so it cannot serve `?dc=OTHER` or list all datacenters itself. `relay.ts` calls this for each request that a
- * registrar relays to the worker.
+ * Forwards Consul requests about other regions from a worker to a router (a global index server). A worker's catalog
+ * covers only its own region, so it cannot serve `?dc=OTHER` or list all datacenters itself.
  */
 import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
@@ -17,7 +16,7 @@ const DATACENTERS_WITHIN_MS = 1000;
 const DATACENTERS = "/v1/catalog/datacenters";
 const ADVICE = "For other regions, the routers must be of this release, and have the section [consul]";
 
-/** Returns a router's response, or undefined if the worker should serve the request itself. */
+/** `request` is a path with its query. Returns a router's response, or undefined if the worker should respond. */
 export async function fromRouters(
   routers: readonly string[],
   ownRegion: string,

@@ -26,8 +26,8 @@ export class OwnRegistrations {
   }
 
   /**
-   * Records the rows of a local write. Only rows from the registrar's `consul` and `file` sources delay a lookup,
-   * because only those can be changed by a request to the registrar.
+   * Records the rows of a local write. Only rows whose ids begin with `WORKER/consul/` or `WORKER/file/` delay a
+   * lookup, because a Consul client's request can change no others.
    */
   note(rows: readonly ChangedRow[]): void {
     const prefixes = ["consul", "file"].map((source) => rowPrefix(this.#self.node, source));
@@ -38,7 +38,7 @@ export class OwnRegistrations {
       const arrival = new Promise<void>((resolve) => {
         this.#catalog.whenCurrent(this.#self.datacenter, app, CURRENT_WITHIN_MS, resolve);
       }).then(() => {
-        this.#answers.expire(app);
+        this.#answers.expire(app); // Otherwise a response that is slow to compute could be reused for a while.
         // A later change of the same app may have replaced this entry, and must then stay pending.
         if (this.#pending.get(name) === arrival) this.#pending.delete(name);
       });

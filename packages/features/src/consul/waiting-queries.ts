@@ -1,7 +1,6 @@
 /**
- * Limits how long Consul's blocking queries wait, and how many wait at once. `answers.ts` runs each wait through this
- * class. At the limit, the caller with the most queries has one ended early to make room for another caller, and its
- * own further queries get status 429.
+ * Limits how long Consul's blocking queries wait, and how many wait at once. At the limit, the caller with the most
+ * queries has one ended early to make room for another caller, and its own further queries get status 429.
  */
 import { FairShares } from "@patina/base";
 import { ConsulError } from "@patina/consul-protocol";

@@ -1,7 +1,7 @@
 /**
- * Measures replication lag for the `p99_lag` field of Corrosion's `/v1/health` route. When the agent applies replicated
- * changes, it samples the age of the newest change from any other agent. That age compares two hosts' clocks, so it
- * includes any clock skew.
+ * Measures replication lag for `p99_lag` in `/v1/health`, a route of Corrosion (Fly.io's replicated SQLite service)
+ * that Patina imitates. When the agent applies replicated changes, it samples the age of the newest change from any
+ * other agent. That age compares two hosts' clocks, so it includes any clock skew.
  */
 import { hlcToMs } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
@@ -21,6 +21,7 @@ export class ApplyLag {
   onApplied(): void {
     const { monotonicMs: atMs, wallMs } = systemNow();
     if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < SAMPLE_EVERY_MS) return;
+    // The table has a row for each writer (`origin`), with the timestamp (`hlc`) of its latest change.
     const [[newest] = []] = this.#database.read("SELECT max(hlc) FROM _patina_origins WHERE origin <> ?", [
       this.#database.origin,
     ]);

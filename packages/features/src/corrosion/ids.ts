@@ -1,7 +1,7 @@
 /**
- * Converts Patina's ids into the 128-bit UUIDs that Corrosion's clients expect. Corrosion identifies the source of a
- * write by an actor id. Patina's equivalent is the origin, which identifies one database of one agent but has 192 bits,
- * so it is hashed.
+ * Converts Patina's ids for clients of Corrosion, Fly.io's replicated SQLite service. They expect each writer to have a
+ * 128-bit UUID. Patina identifies a writer by its "origin", a node id plus a database id. That has 192 bits, so it is
+ * hashed.
  */
 import { createHash } from "node:crypto";
 

@@ -1,7 +1,7 @@
 /**
  * Chooses which of a name's records go into one DNS response, and in which order. An app may have more machines than a
- * response can hold, so `responder.ts` calls this for every query. Address records rotate from one response to the
- * next, whereas each client gets a stable subset of the SRV records.
+ * response can hold. Address records rotate from one response to the next, whereas each client gets a stable subset of
+ * the SRV records.
  */
 import { must, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
@@ -60,6 +60,7 @@ export class Answers {
   /** Builds a response from these regions' addresses. `eligibleCount` is the number of addresses to choose from. */
   #addressesFrom(regions: AddressSet["byRegion"], eligibleCount: number, { turn, room }: ReplyLayout): Reply {
     const rotated = regions.map((records) => records.take(this.#recordsMax, turn, this.#rng));
+    // Take from each region in turn, so that one large region cannot fill the whole response.
     const selected = interleave(rotated, this.#recordsMax);
     if (selected.length < eligibleCount) this.#onLeftOut(eligibleCount - selected.length);
     const answers = fitting(selected, room, ({ length }) => length);

@@ -1,7 +1,8 @@
 /**
  * Finds the app that a DNS name refers to. DNS ignores case, but app names do not: a query for `web` may mean the app
- * `Web`, and both apps may exist. `names.ts` calls this with the view, the agent's cache of subscribed apps, in which
- * the snapshot of a lower-case name also lists the apps with other spellings.
+ * `Web`, and both apps may exist. The query's exact spelling is preferred, then lower case, and then any other.
+ *
+ * The data comes from the view, the agent's cache of apps. Its snapshot of `web` also lists the other spellings.
  */
 import type { AppSnapshot, Need, View } from "@patina/view";
 
@@ -26,8 +27,8 @@ export function findAppIgnoringCase(view: View, name: string, need: Need): Spelt
   const otherSpellings = names?.others?.length ?? 0;
   const existsInLowerCase = placement.regions.length > 0;
   const spellings = otherSpellings + (existsInLowerCase ? 1 : 0);
-  const isFoundOnlyAsSpelt = spellings === 0 && app !== lowerName;
+  const isUnlistedSpelling = spellings === 0 && app !== lowerName;
   // While the snapshot is pending, more spellings may still turn up.
-  const dependsOnCase = isPending || spellings > 1 || isFoundOnlyAsSpelt;
+  const dependsOnCase = isPending || spellings > 1 || isUnlistedSpelling;
   return { app, snapshot, lowerCaseSnapshot, dependsOnCase };
 }

@@ -22,6 +22,7 @@ export function resolveInConsulDomain(
   const mayBeSrvParent = app.startsWith("_") && labels[0] === app;
   if (mayBeSrvParent && !apps.view.isKnown(app)) return { kind: "parent" };
 
+  // The scope is "own" if the name has no datacenter. `places` lists the machines that were found, by region.
   const result = apps.resolve(app, scope === "own" ? ownDatacenter(apps) : scope, tags);
   // As in Consul, a service without machines does not exist.
   const hasNoMachines = result.kind === "parent" || (result.kind === "exists" && result.places.length === 0);
@@ -34,7 +35,7 @@ function isParentName(labels: readonly string[], apps: AppResolver): boolean {
   return /^(query|dc|service(\.[^.]+)?)$/.test(name) || apps.isRegion(name);
 }
 
-/** Applies if the name has no datacenter. A global index server is in no region, so it uses the nearest. */
+/** A global index server is in no region, so it uses the nearest. */
 function ownDatacenter({ ownRegion }: AppResolver): Scope {
   return ownRegion === undefined ? "nearest" : { region: ownRegion };
 }

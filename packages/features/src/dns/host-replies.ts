@@ -1,7 +1,7 @@
 /**
  * Answers DNS queries for the targets of SRV records, which name a single host instead of an app. A target is either a
  * synthetic name that contains its address, such as `ip-0a000007.internal` for 10.0.0.7, or the host name with which a
- * machine was registered. `responder.ts` tells these names apart.
+ * machine was registered.
  */
 import type { HostNames } from "../host-names.js";
 import type { Query } from "./query.js";
@@ -16,7 +16,8 @@ export function replyForAddress(query: Query, address: Bytes, zone: Zone): Reply
 
 /**
  * Handles a name outside the server's domains. Only machines' host names are resolved, because a proxy that has no
- * other resolver queries this server for the targets of its SRV records. `zone` only supplies the TTL.
+ * other resolver queries this server for the targets of its SRV records. `zone` only supplies the TTL, and
+ * `isForeign` marks a reply as not authoritative.
  */
 export function replyForHost(query: Query, transport: Transport, name: string, hosts: HostNames, zone: Zone): Reply {
   const isAddressQuery = query.type === TYPE.A || query.type === TYPE.AAAA;

@@ -1,7 +1,7 @@
 /**
- * Tracks the addresses of one DNS name's machines that are registered by host name, such as `db1.example.com`.
- * `HostNames` is the shared cache that resolves such names. This class remembers which of its results `records.ts` has
- * encoded, so that the records are encoded again only when an address changes.
+ * A machine can be registered by host name, such as `db1.example.com`, but a DNS response needs its IP addresses. A
+ * shared cache (`HostNames`) looks those up. This class tracks the results for the machines of one DNS name, so that
+ * the name's records are encoded again only when an address changes.
  */
 import type { HostNames } from "../host-names.js";
 import type { Bytes } from "./wire.js";

@@ -1,7 +1,7 @@
 /**
- * The main thread's side of the message channel to the DNS thread. It passes the DNS thread's questions about names to
- * `NamePublisher`, and resolves machines' host names on that thread's behalf. It also sends a heartbeat every second,
- * from which the DNS thread can tell whether the main thread is stalled.
+ * The DNS server runs on its own thread, and answers from a cache that the main thread keeps up to date. This file is
+ * the main thread's end of their message channel. It resolves the names that the DNS thread asks about, and sends a
+ * heartbeat every second. If the heartbeats stop, the cache may be outdated, so the DNS thread stops serving it.
  */
 import type { MessagePort } from "node:worker_threads";
 import { everySeconds, type Stop } from "@patina/system";
@@ -21,9 +21,8 @@ export function serveNames(port: MessagePort, options: MainThreadChannelOptions)
   const { lookup = lookUpInTurn, forOthers } = options;
   const send = (message: ToDnsThread): void => port.postMessage(message);
   const names = new NamePublisher({ ...options, send });
-  // Sends the pending updates, and then a heartbeat. The order matters after a stall, because the DNS thread resumes
-  // serving its cache at the heartbeat. The timers that invalidate names are overdue by then. `setImmediate` lets those
-  // timers run first, so that the DNS thread does not serve invalid names.
+  // After a stall, a heartbeat makes the DNS thread trust its cache again, so all updates must be sent before it.
+  // Some come from timers that became overdue during the stall, and `setImmediate` lets those timers run first.
   const beat = (): void =>
     void setImmediate(() => {
       names.flush();
@@ -37,7 +36,7 @@ export function serveNames(port: MessagePort, options: MainThreadChannelOptions)
     if (message.kind === "question") names.answer(message.question);
     // Clients are still querying these names, so they should stay cached.
     else if (message.kind === "in-use") names.noteInUse(message.keys);
-    // The DNS thread suspects a stall. Call `beat` from a timer, as usual, so that it follows the overdue timers.
+    // The DNS thread suspects a stall. From a message handler, `setImmediate` alone would run before overdue timers.
     else if (message.kind === "heartbeat-wanted") setTimeout(beat);
     else {
       // The remaining kind is `lookup`, a request to resolve a host name.

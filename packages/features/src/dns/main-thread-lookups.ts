@@ -1,6 +1,7 @@
 /**
- * Lets the DNS thread resolve machines' host names through the main thread, which shares the system's resolver fairly
- * between all features. Each request has an id, and `known-names.ts` passes the reply with that id to `onResult`.
+ * The DNS server, which has its own thread, needs the IP addresses of machines that are registered by host name. It has
+ * the main thread look them up, which shares the system's resolver fairly between all features. This class turns that
+ * exchange of messages into a promise. A lookup's `turn` tells the main thread how to prioritise it.
  */
 import type { Lookup } from "../host-names.js";
 import type { ToMainThread } from "./protocol.js";

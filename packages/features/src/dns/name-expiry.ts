@@ -1,7 +1,7 @@
 /**
- * Tracks the DNS names that must be resolved again at a given time, even if no change is reported. For example, the app
- * state behind a name may be valid only for a while. There is no timer here: `name-sync.ts` calls `forEachExpired`
- * whenever it sends updates, and arranges to do so again by `nextCheckMs`.
+ * The DNS server caches what each name resolves to until the name's app changes. But the data about an app may be valid
+ * only for a while, so some names must be resolved again at a given time even without a change. This class tracks those
+ * times. It has no timer: the caller must call `forEachExpired` by `nextCheckMs`.
  */
 import type { PublishedName } from "./published-names.js";
 

@@ -1,7 +1,7 @@
 /**
- * Implements the framing of Corrosion's admin socket, so that tools written for Corrosion can talk to a Patina agent.
- * Each frame is a four-byte big-endian length followed by JSON. The commands of one connection are executed in order,
- * by `commands.ts`.
+ * Patina imitates the admin socket of Corrosion, Fly.io's replicated SQLite service, so that its tools keep working.
+ * This file implements the framing: a four-byte big-endian length, followed by JSON. The commands of one connection are
+ * executed in order, and each may be answered with several frames.
  */
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";

@@ -1,7 +1,7 @@
 /**
- * Implements the commands of Corrosion's admin socket that Patina supports, by presenting the agent's state in
- * Corrosion's formats. Each handler returns `Log` and `Json` frames, to which `commands.ts` appends `Success`. Fields
- * that have no equivalent in Patina, such as `cluster_id` and `member_id`, are 0, null or empty.
+ * Implements the admin commands of Corrosion, Fly.io's replicated SQLite service, so that its tools work with Patina.
+ * Each handler presents the agent's state as Corrosion's `Log` and `Json` frames, and the caller appends `Success`.
+ * Fields that have no equivalent in Patina, such as `cluster_id` and `member_id`, are 0, null or empty.
  */
 import { isUpFor } from "@patina/base";
 import { asUuid, shortId } from "../ids.js";
@@ -67,7 +67,8 @@ function rejoin(agent: CorrosionAgent): unknown[] {
 }
 
 /**
- * Reports the highest version from each origin (Corrosion's "actor") in `heads`, and the missing versions in `need`.
+ * Each writer (an "origin", or Corrosion's "actor") numbers its transactions. This reports the highest number received
+ * from each writer in `heads`, and the missing numbers in `need`.
  */
 function syncState(agent: CorrosionAgent): unknown[] {
   const actorHoldings = [...agent.holdings()].map(([origin, holding]) => ({

@@ -1,7 +1,7 @@
 /**
- * Decodes a command of Corrosion's admin socket, and passes it to its handler in `command-handlers.ts`.
- * `admin-socket.ts` calls `answerTo` for each command. A response is either a list of `Log` and `Json` frames that ends
- * with `Success`, or a single `Error`. Commands that Patina does not support get an error that names the alternative.
+ * Patina imitates the admin socket of Corrosion, Fly.io's replicated SQLite service. This file decodes one command, and
+ * runs its handler. A response is either a list of `Log` and `Json` frames that ends with `Success`, or a single
+ * `Error`. Commands that Patina does not support get an error that names the alternative.
  */
 import { asAppError } from "@patina/base";
 import type { CorrosionAgent } from "../ports.js";

@@ -1,7 +1,7 @@
 /**
- * Parses the JSON request bodies of the Corrosion-compatible HTTP API into SQL statements and parameters. It follows
- * Corrosion's rules: `2` is an integer but `2.0` is a real, and a parameter is either a plain value or a list of bytes.
- * Invalid bodies are rejected with Corrosion's status codes and error texts.
+ * Parses JSON request bodies into SQL statements for clients of Corrosion, Fly.io's replicated SQLite service. It
+ * follows Corrosion's rules: `2` is an integer but `2.0` is a real, and a parameter is either a plain value or a list
+ * of bytes. Invalid bodies are rejected with Corrosion's status codes and error texts.
  */
 import { isUtf8 } from "node:buffer";
 import { assertFewStatements, defaultApiLimits, LongNumber, parseKeepingReals } from "@patina/api";

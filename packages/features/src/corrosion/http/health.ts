@@ -1,7 +1,7 @@
 /**
- * Implements Corrosion's `GET /v1/health`. The check fails if the agent reports a problem, or exceeds a threshold given
- * in the URL, such as `gaps` or `p99_lag`. An agent that has received no recent changes counts as healthy, whereas
- * Corrosion fails the check because it has no lag samples.
+ * Imitates `GET /v1/health` of Corrosion, Fly.io's replicated SQLite service. The check fails if the agent reports a
+ * problem, or exceeds a threshold given in the URL, such as `gaps` or `p99_lag`. An agent that has received no recent
+ * changes counts as healthy, whereas Corrosion fails the check because it has no lag samples.
  */
 import { isUpFor } from "@patina/base";
 import { realText } from "@patina/queries";

@@ -1,7 +1,7 @@
 /**
- * Runs queries whose results the Corrosion-compatible routes need themselves, rather than stream to the client. They
- * run with the permissions of the client whose request (`exchange`) is being served. The main use is to rewrite
- * `app = "web"`, which Corrosion accepts, as `app = 'web'`.
+ * Patina imitates the API of Corrosion, Fly.io's replicated SQLite service. Its routes sometimes need a query's result
+ * themselves, mainly to rewrite `app = "web"`, which only Corrosion accepts, as `app = 'web'`. This file runs such
+ * queries, with the permissions of the client whose request (`exchange`) is being served.
  */
 import type { Requester } from "@patina/api";
 import type { Statement } from "@patina/base";

@@ -1,6 +1,7 @@
 /**
- * The request router of the Corrosion-compatible HTTP API. It finds each request's route, checks that the caller has
- * the required permission, and runs the handler. Any error is converted into a response in Corrosion's format.
+ * Routes the HTTP API that imitates Corrosion, Fly.io's replicated SQLite service. It finds each request's route,
+ * checks the caller's permission, and runs the handler with an `Exchange`, which wraps the request and its response.
+ * A thrown `Refusal` carries a complete error response. Any other error is converted into Corrosion's format.
  */
 import { unescape } from "node:querystring";
 import { asAppError, ERRORS } from "@patina/base";

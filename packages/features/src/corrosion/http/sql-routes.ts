@@ -1,7 +1,7 @@
 /**
- * Handles the routes of the Corrosion-compatible HTTP API that run SQL once: transactions, queries and table row
- * counts. `routes.ts` calls these handlers after it has authenticated the request (the `exchange`). Each one passes the
- * statement to the agent, and writes the result or the error in Corrosion's format.
+ * Serves transactions, queries and table row counts to clients of Corrosion, Fly.io's replicated SQLite service. Each
+ * handler gets an authenticated request with its response (the `exchange`), passes the SQL to the agent, and writes the
+ * result or the error in Corrosion's format.
  *
  * A query's response is a stream of JSON lines: `{"columns":…}`, one `{"row":…}` per row, and `{"eoq":…}` at the end.
  */

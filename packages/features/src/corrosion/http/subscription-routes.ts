@@ -1,7 +1,7 @@
 /**
- * Handles the subscription routes of the Corrosion-compatible HTTP API. A subscription is a live query: the response
- * streams the query's rows, and then every change to them, as JSON lines. `routes.ts` calls these handlers after it
- * has authenticated the request (the `exchange`).
+ * Serves subscriptions to clients of Corrosion, Fly.io's replicated SQLite service. A subscription is a live query: the
+ * response streams the query's rows, and then every change to them, as JSON lines. An `exchange` is an authenticated
+ * request with its response.
  *
  * A client posts SQL to `/v1/subscriptions`, and gets the subscription's id in the header `corro-query-id`. After a
  * disconnection, it resumes with `GET /v1/subscriptions/ID?from=N`, where N is its position in the stream of changes.
@@ -23,6 +23,7 @@ export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body:
     throw jsonRefusal(400, fullErrorText(thrown));
   }
   const normalised = { ...given, sql: normaliseWhitespace(given.sql) };
+  // Corrosion accepts strings in double quotes, as in `app = "web"`, but Patina's SQLite needs single quotes.
   const [statement = normalised] = await requoteStrings(agent, exchange, [normalised]);
   await streamSubscription(agent, exchange, statement, (thrown) => {
     if (asAppError(thrown).code !== "subscription-unknown")

@@ -1,7 +1,7 @@
 /**
- * Implements Corrosion's `/v1/updates/:table`, which streams the primary key of every row that changes in a table. A
- * stream starts at the time of the request: unlike a subscription, it sends no initial rows and cannot be resumed.
- * `listeners.ts` passes in the agent's change events.
+ * Imitates `/v1/updates/:table` of Corrosion, Fly.io's replicated SQLite service. The route streams the primary key of
+ * every row that changes in a table. A stream starts at the time of the request: it sends no initial rows, and cannot
+ * be resumed.
  */
 import type { ChangedRow } from "@patina/base";
 import { typedCellsText } from "@patina/queries";

@@ -1,6 +1,6 @@
 /**
- * Translates Patina's errors into the status codes and texts that Corrosion would send, because Corrosion's clients
- * match on those texts. An error with no equivalent in Corrosion keeps Patina's message, code and hint.
+ * Clients of Corrosion, Fly.io's replicated SQLite service, match on its error texts. This file translates Patina's
+ * errors into those texts and status codes. An error with no equivalent keeps Patina's message, code and hint.
  */
 import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
 import { numberParameters, tokenize } from "@patina/database/threads";

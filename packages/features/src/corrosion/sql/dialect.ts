@@ -1,7 +1,7 @@
 /**
- * Makes SQL queries behave as they do in Corrosion. The dialect adds Corrosion's bookkeeping tables and SQL functions,
- * accepts strings in double quotes, and formats result rows as Corrosion's JSON lines. It runs in the child process
- * that executes queries for Corrosion's clients (`corrosion-reader.worker.ts`).
+ * Makes SQL queries behave as they do in Corrosion, Fly.io's replicated SQLite service, whose API Patina imitates. The
+ * dialect adds Corrosion's bookkeeping tables and SQL functions, and accepts strings in double quotes. It runs in a
+ * child process, which calls `open` for its connection, `start` for each query, and `line` to format each result row.
  */
 import { Ranges, type SqlValue, type Statement } from "@patina/base";
 import { addJsonContains, typedCellsText } from "@patina/queries";

@@ -1,8 +1,8 @@
 /**
- * Rewrites double-quoted strings in the SQL of Corrosion's clients, so that `WHERE app = "web"` becomes `WHERE app =
- * 'web'`. Corrosion's SQLite treats "text" as a string wherever no column has that name, but Patina's SQLite is built
- * without that rule. One statement may use the same word as both a column and a string, so each occurrence is decided
- * by letting SQLite compile the statement.
+ * Rewrites `WHERE app = "web"` as `WHERE app = 'web'`, for clients of Corrosion, Fly.io's replicated SQLite service.
+ * Corrosion treats "text" as a string wherever no column has that name, but Patina's SQLite is built without that rule.
+ * One statement may use the same word as both a column and a string, so each occurrence is decided by letting SQLite
+ * compile the statement.
  */
 import { messageOf } from "@patina/base";
 import { type Token, tokenize } from "@patina/database/threads";

@@ -22,7 +22,7 @@ import { deletionOf } from "./workers/worker-rows.js";
 export interface CarriedOverState extends Editor {
   /** The nodes that remain members. The next generation does not wait for any other node. */
   readonly members: ReadonlySet<string>;
-  /** The rows of all valid tokens, or undefined to keep the image's tokens. */
+  /** Today's rows of the token table, including revocations, or undefined to keep the image's rows. */
   readonly tokens: readonly RowWrite["values"][] | undefined;
   /** The current orders (such as drains and removals of workers), or undefined to keep the image's orders. */
   readonly orders?: readonly RowWrite["values"][] | undefined;
@@ -89,8 +89,7 @@ function deletionsOfObsoleteRecords(
     "in-same-store": () => !isCopy, // For example, the record of the latest checkpoint.
     "if-running": (node) => members.has(node), // A member's row.
     deleted: () => false, // For example, the record of a member's departure.
-    // These two policies cover tokens and revocations. They differ only in which replicas the caller has read to
-    // collect `tokens`, so the test is the same.
+    // Tokens (`present`) and revocations (`in-any-copy`) stay if they are among today's rows, which the caller passed.
     present: (id) => validTokenIds.has(id),
     "in-any-copy": (id) => validTokenIds.has(id),
   };

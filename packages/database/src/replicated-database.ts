@@ -5,7 +5,8 @@
  *
  * Each transaction is identified by its _origin_ (the writer) and its _version_ (a sequence number). For example,
  * `commit` stores a client's UPDATE as version 7 of this origin, and returns it as a change. Peers pass that change to
- * `apply`, and then _hold_ version 7.
+ * `apply`, and then _hold_ version 7. A peer that missed the change asks for it later, and `extract` rebuilds it from
+ * the current rows. A peer that is far behind copies all rows instead, with `snapshot` and `join`.
  */
 import { existsSync } from "node:fs";
 import {
@@ -235,16 +236,16 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Whether these statements are simple enough for `commit` to count the rows and bytes that they use, and to abort
-   * them at a limit. `commit` does so only for a write that has a deadline (`Write.isLate`).
+   * Whether a user's statements are safe to run on the main thread. They must be simple enough for `commit` to count
+   * their rows and bytes, and to abort them at a limit. It counts only if the write has a deadline (`Write.isLate`).
    */
   isCountable(statements: readonly Statement[]): boolean {
     return this.#engine.cheap.includes(statements);
   }
 
   /**
-   * Switches to a new database id, and thus a new origin. The old origin's versions are kept like those of any other
-   * writer. Throws like `commit`.
+   * Switches to a new database id, and thus a new origin, so that a cloned or outdated file does not reuse version
+   * numbers. The old origin's versions are kept like those of any other writer. Throws like `commit`.
    */
   renew(): void {
     const node = originNode(this.origin);

@@ -3,8 +3,9 @@
  * the cluster from a checkpoint, but a member that missed the restore may still send later writes of the old
  * generation.
  *
- * The fence rejects those writes by two rules. Each origin (writer) in the checkpoint is closed at the last version
- * that the checkpoint has. Changes from any other origin must have a timestamp above the generation's floor.
+ * Each origin (writer) numbers its transactions (versions). The fence rejects the old writes by two rules:
+ * - An origin that appears in the checkpoint is _closed_. If the checkpoint has its versions 1-40, 41 is rejected.
+ * - A change from any other origin must have a timestamp above the _floor_, a time that the restore has set.
  */
 import type { Change, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";

@@ -1,7 +1,7 @@
 /**
- * Keeps the facts that tell a database whether other copies of it may exist, such as a clone of its disk. Two copies
- * that write under one database id would issue the same version numbers for different content. The replication code
- * reads these facts through `LineagePort`, to decide whether the database must take a new id.
+ * A database numbers its transactions (versions) under its own id. If its disk is cloned, or is reset to an old
+ * snapshot, two different transactions could both become version 8, and replicas would silently differ. This class
+ * keeps the evidence of such copies, from which the replication code decides whether the database must take a new id.
  */
 import type { Heads, OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -19,8 +19,8 @@ export class Lineage {
   readonly #place: string | undefined;
   #forks: Heads;
   /**
-   * Set at startup if the checkpoints have later versions of this database (`old-copy`), or if the object store did not
-   * respond (`unconfirmed`).
+   * A starting agent compares its database with the backups in the object store. It sets this if they have later
+   * versions of this very database (`old-copy`), or if the store did not respond (`unconfirmed`).
    */
   storeDoubt: "old-copy" | "unconfirmed" | undefined;
 

@@ -1,6 +1,7 @@
 /**
- * Writes the entries of the change log, the table `_patina_log`. An entry lists keys of rows that one version
- * (transaction) of one origin (writer) wrote. A version with many keys has several entries, numbered by `part`.
+ * Writes the change log (`_patina_log`), from which a transaction can be rebuilt for a peer that missed it. An entry
+ * lists keys of rows that one version (transaction) of one origin (writer) wrote. A version with many keys has several
+ * entries, numbered by `part`.
  *
  *   keys := (table text, count, key bytes…)…
  */

@@ -1,8 +1,10 @@
 /**
- * Reads the change log, which lists the keys of the rows that each version (transaction) wrote. It also looks up each
- * key's row, whose timestamp shows whether a later version has overwritten it. `Extractor` uses this to rebuild
- * versions for peers, and `ChangeLog` to find the keys that it can remove. The reader never writes, so it also works on
- * read-only connections.
+ * Reads the change log, from which a transaction can be rebuilt for a peer that missed it. A transaction is identified
+ * by its `origin` (this database's number for the writer) and its `version` (a sequence number).
+ *
+ * The log has only the keys that each transaction wrote, so the values are read from the rows themselves. Each row's
+ * `clock` names the last transaction that wrote it, and so shows whether the row has been overwritten since. The reader
+ * never writes, so it also works on read-only connections.
  */
 import { ByteReader } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -61,7 +63,7 @@ export class LogReader {
   /** The row, if it still has the state that this version wrote. */
   readIfCurrent(origin: number, version: number, logged: LoggedKey): RowChange | undefined {
     const row = this.#readRow(origin, version, logged);
-    // The ownership mark (the hand-over timestamp and the last owner) is replicated together with the row.
+    // A row may have a mark, which records its last change of owner or a deleted row's owner. Peers need that too.
     const mark = row && this.#marks.read(this.#db, row.table, row.key, row.epoch);
     return row && mark ? { ...row, ...mark } : row;
   }
@@ -76,7 +78,7 @@ export class LogReader {
     return isWrittenByVersion ?? this.#readRow(origin, version, logged) !== undefined;
   }
 
-  /** Looks for the key in its table, among the rows of unknown tables, and finally among the tombstones. */
+  /** Looks for the key in its table, among the rows that the schema has no table for, and among the deleted rows. */
   #readRow(origin: number, version: number, { table, key }: LoggedKey): RowChange | undefined {
     const isOfVersion = (clock: Clock): boolean => clock.origin === origin && clock.version === version;
     const rows = this.#rows.get(table);
@@ -100,7 +102,7 @@ export class LogReader {
   }
 }
 
-/** Decodes the keys of a log entry, as `ChangeLog` writes them. */
+/** Decodes a log entry, which repeats this group: a table's name, a count, and that many keys. */
 export function decodeKeys(bytes: Uint8Array): LoggedKey[] {
   const reader = new ByteReader(bytes);
   const keys: LoggedKey[] = [];

@@ -84,9 +84,9 @@ export class LogSweep {
   }
 
   #keysToKeep([origin, version, , , bytes]: Entry): LoggedKey[] {
-    // While this replica is copying a peer's snapshot, it may get a row of version 12 although it has only received the
-    // versions up to 9. Only the log shows that this row has arrived, which stops its tombstone from being purged too
-    // early. Such keys are therefore kept even if they are dead.
+    // While this replica copies all rows of a peer, it may get a row of version 12 although only the versions up to 9
+    // count as received. If that row is then deleted, its tombstone must not be purged before the copy ends. The purge
+    // finds such rows by their keys in this log, so those keys are kept even if they are dead.
     const latestHeldVersion = this.#origins.holding(this.#origins.originOf(origin)).head;
     if (version > latestHeldVersion) return decodeKeys(bytes);
     return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));

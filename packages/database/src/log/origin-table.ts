@@ -8,6 +8,7 @@ import { FIRST_LINK, type Link } from "./hash-chain.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export interface OriginState {
+  /** A small local number, which rows store in place of the long id. */
   readonly index: number;
   readonly origin: OriginId;
   /** The applied versions: all up to `head`, except for the `gaps`. */
@@ -17,7 +18,7 @@ export interface OriginState {
    * rows that those versions had overwritten.
    */
   dependsOn: number;
-  /** The end of the origin's hash chain. It is undefined if the latest version arrived without its original bytes. */
+  /** A running hash of the origin's versions, which reveals clones. Undefined if the latest arrived without a hash. */
   link: Link | undefined;
   /** The origin's latest timestamp. After a restart, the local clock continues above it. */
   hlc: Hlc;

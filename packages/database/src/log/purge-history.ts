@@ -1,5 +1,6 @@
 /**
- * Stores three facts about the tombstones (records of deleted rows) that a database has purged.
+ * A deleted row leaves a tombstone, which is eventually purged. A replica that was away until then can no longer be
+ * sent the deletion. This file stores three facts about past purges, with which such a replica can still catch up.
  *
  * Each writer (origin) numbers its transactions (versions). Suppose that a writer's version 9 deleted a row at 10:00,
  * and that this database had the writer's versions 1-40 when it purged the tombstone. The _horizon_ is then 10:00, the

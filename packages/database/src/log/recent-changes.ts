@@ -12,7 +12,7 @@
 import { type ApplyOutcome, type Change, changeBytes, must, type OriginId } from "@patina/base";
 
 interface Recent extends Omit<Change, "body" | "chain"> {
-  /** The change's link in its writer's hash chain, if it has one. */
+  /** The running hash of the writer's history, if the change carries one. */
   readonly chain: bigint | undefined;
   /** The offset of the change's body in the ring buffer. */
   readonly start: number;

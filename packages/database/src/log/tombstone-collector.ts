@@ -1,7 +1,12 @@
 /**
- * Purges tombstones, the records of deleted rows, once they are old and every member has received the deletion.
- * `begin` starts a pass over all tombstones, and each call of `sweep` handles one batch. The base class records what
- * has been purged, so that replicas that missed a deletion can be recognised.
+ * Purges tombstones, the records of deleted rows. `begin` starts a pass over all of them, and each call of `sweep`
+ * handles one batch. A tombstone is in one of three groups:
+ *
+ * - _permanent_, if its row has ever changed its owner;
+ * - _needed_, mainly while it is very recent, or some member has not received the deletion;
+ * - _unneeded_. It is purged after the normal retention period, or sooner if there are too many tombstones.
+ *
+ * The base class records what has been purged, so that replicas that missed a deletion can be recognised.
  */
 import type { Heads, Hlc } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -97,9 +102,9 @@ export class TombstoneCollector extends PurgeHistory {
     let latestPurged: Hlc = 0n;
     for (const row of rows) {
       const [tbl, key, hlc, origin, version, , hasChangedOwner] = row;
-      // A row that has changed its owner keeps its tombstone forever. Each new owner raises the row's `epoch`, say to
-      // 2, and the higher epoch wins any conflict. Without the tombstone, this member would recreate the row at epoch
-      // 0. The new row would then lose at every member that still had the tombstone of epoch 2.
+      // A row's `epoch` counts its changes of owner, and the higher epoch wins any conflict. A recreated row continues
+      // from its tombstone's epoch, say 2. Without the tombstone, the row would start at 0, and would lose at every
+      // member that still had the tombstone.
       if (hasChangedOwner !== 0n) this.#quota.countPermanent();
       else if (this.#isNeeded(tbl, key, hlc, origin, version)) this.#quota.countNeeded();
       else if (!this.#isPastRetention(hlc)) this.#quota.countUnneeded(hlc);

@@ -1,9 +1,11 @@
 /**
- * Implements the database's side of a full merge, in which a replica catches up by reading all rows of a peer. The
- * replication code calls `reset`, `mark`, `sweep` and then `finish`.
+ * A replica that was away for long may have missed deletions whose tombstones its peers have since purged. No peer can
+ * send those deletions any more, so the replica finds them in a _full merge_, by reading all rows of one peer:
  *
- * These steps find old deletions. Once the peer has purged a deleted row's tombstone, it sends nothing about the row.
- * So `mark` notes the rows that the peer sends, and `sweep` removes the rows that the peer once had but did not send.
+ * 1. `reset` begins the merge.
+ * 2. `mark` notes each row that the peer sends.
+ * 3. `sweep` removes the local rows that the peer once had, but did not send.
+ * 4. `finish` records that this replica now has everything that the peer has.
  *
  * Each row comes from a numbered transaction (a version) of one writer (an origin). A replica _holds_ the versions that
  * it has received. Outside a merge, `giveUp` stops the wait for versions that will never arrive.

@@ -1,6 +1,6 @@
 /**
- * A compact set of the rows that a peer has sent during a full merge. Afterwards, the merge uses the set to find local
- * rows that the peer has deleted.
+ * A replica that has missed old deletions finds them by reading all rows of a peer (a full merge), and removing those
+ * that the peer no longer has. This compact set remembers the rows that the peer has sent.
  *
  * Rows are stored as sorted 53-bit hashes, which takes 8 MB for a million rows. A hash collision can make the merge
  * keep a deleted row, but never remove a live one. With a million rows, this affects one deleted row in nine billion.

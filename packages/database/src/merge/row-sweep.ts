@@ -1,7 +1,7 @@
 /**
- * Scans all live rows in batches, and removes those that the caller identifies as deleted. This is the last step of a
- * full merge with a peer that has deleted rows and already purged their tombstones (see `merges.ts`). The removed rows
- * leave no tombstones here either.
+ * A replica that was away for long may still have rows that its peers have deleted, and whose tombstones they have
+ * purged. The caller recognises such rows by comparing with a peer. This class scans all live rows in batches, and
+ * removes those that the caller identifies. The removed rows leave no tombstones here either.
  */
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Engine, DatabaseContext } from "../engine.js";
@@ -47,7 +47,7 @@ function schemaTable({ name, rowsTable, key }: Table): Source {
 }
 
 export class RowSweep {
-  /** The engine for which the sweep was started. A schema change moves rows between tables, and needs a new sweep. */
+  /** Gives access to the tables of one schema. A schema change replaces it and moves rows, and so needs a new sweep. */
   readonly engine: Engine;
   readonly #context: DatabaseContext;
   readonly #remainingTables: Source[];
@@ -118,7 +118,7 @@ export class RowSweep {
     // If the row belongs to this worker, save a copy, so that a mistaken removal can be undone.
     keepIfOwn(plain, owners.self.worker, { rows, key, keyBytes, stored });
     const appBefore = rows.appOf(key, stored?.values);
-    // The deletion's timestamp was purged with its tombstone, but it must have been later than the row's.
+    // Record the deletion as a change of the row's app. Its exact time is lost, but was later than the row's timestamp.
     rows.noteAppLeft(appBefore, undefined, clock.hlc + 1n);
     rows.delete(key);
     rows.clearUnknown(keyBytes);

@@ -94,9 +94,9 @@ export class Adoption {
     }
   }
 
-  /** Adopts a schema version that arrives while the database is open. The caller must rebuild the engine afterwards. */
+  /** Adopts a schema version that arrives while the database is open. The caller must then recreate its triggers. */
   adopt(sql: string, current: Schema): Schema {
-    dropTemporaryObjects(this.#db); // A renamed column would break the engine's triggers.
+    dropTemporaryObjects(this.#db); // A renamed column would break the triggers that capture users' writes.
     return this.#tryMigrate(() => (sql === current.sql ? current : parseSchema(sql)), current);
   }
 

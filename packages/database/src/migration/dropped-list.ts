@@ -1,9 +1,9 @@
 /**
  * Prepares a schema version's `dropped` column, the comma-separated list of all tables and columns dropped so far.
  *
- * Members need the time of each drop. The current release stores that time in a separate row, a _record_. Older
- * releases write no records, so members infer the time of their drops from the list. To tell the two cases apart, the
- * stored list names a drop twice if the drop has a record.
+ * Members erase only the data from before a drop, so they must agree on the drop's time. The current release stores
+ * that time in a separate row, a _record_. Older releases write no records, so members infer the time of their drops
+ * from the list. To tell the two cases apart, the stored list names a drop twice if the drop has a record.
  */
 
 /** Maps each name that the previous schema version lists as dropped to whether its drop has a record. */

@@ -1,6 +1,7 @@
 /**
- * Erases one batch of a dropped table's rows, or of a dropped column's values, on behalf of `Eraser`. A drop's name is
- * `table` or `table.column`. `before` is the time of the drop. Newer rows stay, because the name may be in use again.
+ * After `patina schema drop`, every member erases the dropped table's rows, or the dropped column's values, from its
+ * own database. This class erases one batch. A drop's name is `table` or `table.column`, and `before` is its time.
+ * Newer rows stay, because the name may be in use again.
  *
  * Each row's `clock` holds its timestamp and its hash. Replicas compare the sum of these hashes, the digest, so every
  * erasure also corrects the digest: it subtracts the row's old hash, and adds the new hash if the row remains.
@@ -44,12 +45,12 @@ export class BatchEraser {
   /** Erases data in the table itself. Returns the keys that it visited, in order. */
   eraseRegularRows({ name, before }: Drop, batch: Batch): Uint8Array[] {
     const [table, column] = splitName(name);
-    const rows = this.#parts.rows.get(table);
-    if (rows === undefined) return [];
-    const keys = this.#nextKeys(rows, before, batch);
+    const tableRows = this.#parts.rows.get(table);
+    if (tableRows === undefined) return [];
+    const keys = this.#nextKeys(tableRows, before, batch);
     for (const key of keys) {
-      if (column === undefined) this.#eraseRow(rows, key);
-      else this.#eraseValue(rows, key, column);
+      if (column === undefined) this.#eraseRow(tableRows, key);
+      else this.#eraseValue(tableRows, key, column);
     }
     return keys;
   }
@@ -87,20 +88,20 @@ export class BatchEraser {
     return (keys.all(before, ...(after ?? []), rowsMax) as SqlValue[][]).map(encodeKey);
   }
 
-  #eraseRow(rows: TableRows, keyBytes: Uint8Array): void {
+  #eraseRow(tableRows: TableRows, keyBytes: Uint8Array): void {
     const key = decodeKey(keyBytes, keyBytes.length);
-    const hash = rows.read(key, keyBytes)?.clock?.hash ?? 0n;
-    rows.delete(key);
-    rows.clearUnknown(keyBytes); // Deletes the row's data in the side tables too.
-    this.#parts.digest.add(rows.table.name, keyBytes, -hash);
+    const hash = tableRows.read(key, keyBytes)?.clock?.hash ?? 0n;
+    tableRows.delete(key);
+    tableRows.clearUnknown(keyBytes); // Deletes the row's data in the side tables too.
+    this.#parts.digest.add(tableRows.table.name, keyBytes, -hash);
   }
 
   /** Resets one column of a row to its default. The row gets a new hash, but keeps its timestamp. */
-  #eraseValue(rows: TableRows, keyBytes: Uint8Array, column: string): void {
+  #eraseValue(tableRows: TableRows, keyBytes: Uint8Array, column: string): void {
     const key = decodeKey(keyBytes, keyBytes.length);
-    const row = rows.read(key, keyBytes);
+    const row = tableRows.read(key, keyBytes);
     if (row?.clock === undefined) return;
-    const { table } = rows;
+    const { table } = tableRows;
     // `table.values` defines the non-key columns, and `row.values` has their values in the same order.
     const values = table.values.map(({ name, defaultValue }, i) =>
       name === column ? defaultValue : (row.values[i] ?? null),
@@ -112,8 +113,8 @@ export class BatchEraser {
     if (hash === row.clock.hash) return; // The row has no value to erase.
     // This is empty if the table lacks the column. The update then stores only the new hash.
     const changedColumnIndexes = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
-    rows.update(key, changedColumnIndexes, values, { ...row.clock, hash });
-    rows.clearUnknown(keyBytes, unknownToKeep); // Leaves only `unknownToKeep` in the side tables.
+    tableRows.update(key, changedColumnIndexes, values, { ...row.clock, hash });
+    tableRows.clearUnknown(keyBytes, unknownToKeep); // Leaves only `unknownToKeep` in the side tables.
     this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);
   }
 }

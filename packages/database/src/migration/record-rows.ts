@@ -1,7 +1,10 @@
 /**
- * Builds _records_: rows that each note one event in a schema's history, such as "dropped 5 machines.zone" for a column
- * that version 5 dropped. The row's timestamp says when that happened. Records share the replicated table of schema
- * versions, so they borrow its columns: `sql` holds the text, and the primary key `version` holds a hash.
+ * A column can be dropped and later added again under the same name. To tell its old values from its new ones, members
+ * need the time of both events. Each event therefore gets a replicated row, a _record_, such as "dropped 5
+ * machines.zone" for a column that schema version 5 dropped. The row's timestamp says when that happened.
+ *
+ * Records share the table of schema versions, so they borrow its columns: `sql` holds the text, and the primary key
+ * `version` holds a hash.
  */
 import type { RowWrite } from "@patina/base";
 import { hashOf } from "../rows/row-codec.js";

@@ -67,8 +67,8 @@ export class Schemas {
   }
 
   /**
-   * Plans a schema change in this thread. `ignored` are the names that the new schema is allowed to remove. A running
-   * agent calls `planChange` in a reader process instead.
+   * Plans a schema change, and tries it on copies of the tables. That blocks this thread, so a running agent plans in a
+   * child process instead. `ignored` are the names that the new schema is allowed to remove.
    */
   plan(sql: string, ignored: readonly string[] = []): PlannedSchema {
     return planChange(this.#parts.db, { sql, ignored, author: this.#parts.author });

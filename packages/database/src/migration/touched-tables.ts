@@ -1,7 +1,8 @@
 /**
- * Chooses what to copy for the trial run of a schema change: which tables, and how many of their rows. Only a new
- * expression, such as a CHECK, can fail for one row and succeed for another, so it needs all rows. For any other
- * change, one row is enough, because SQLite only checks whether the table is empty.
+ * Before a schema change is applied, it is tried on copies of the tables, because existing rows may violate it. This
+ * file chooses which tables to copy, and how many of their rows. Only a new expression, such as a CHECK, can fail for
+ * one row and succeed for another, so it needs all rows. For any other change, one row is enough, because SQLite only
+ * checks whether the table is empty.
  */
 import { isWord, tokenize } from "../sql/tokens.js";
 import { byName } from "../tables/schema-plan.js";

@@ -1,8 +1,10 @@
 /**
- * Records conflicts over row ownership, so that they can be reported to operators. There are two kinds. A fenced write
- * is a write of this member that lost because another worker had taken the row over. A contested row (`doubtful` in the
- * API and in SQL) is one that two workers claimed without knowing of each other, and it stays on record until it
- * changes its owner again or is deleted.
+ * Records conflicts over row ownership, so that they can be reported to operators. A row may be written only by the
+ * worker that owns it, and its `epoch` counts its changes of owner. There are two kinds of conflict:
+ *
+ * - A _fenced_ write is a write of this member that lost because another worker had taken the row over.
+ * - A _contested_ row (`doubtful` in the API and in SQL) was claimed by two workers that did not know of each other. It
+ *   stays on record until it changes its owner again or is deleted.
  *
  * Only the latest `recordsMax` records of each kind are kept, which is safe because they never decide which write wins.
  */

@@ -3,6 +3,8 @@
  *
  * A row belongs to one worker at a time. Suppose that worker A keeps updating its row behind a network partition, while
  * worker B takes the row over. When the partition ends, B's write wins, and A's updates are fenced.
+ *
+ * The answer never changes which write wins. It only decides whether the loss is reported.
  */
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -18,8 +20,8 @@ export interface OwnedWrite {
 /** Whether `loser` was fenced. This agent stamps its writes with the id `ourNode`, and owns rows as `ourWorker`. */
 export function wasFenced(winner: OwnedWrite, loser: OwnedWrite, ourNode: NodeId, ourWorker: string): boolean {
   if (wasMissedByNextOwner(winner, loser)) return true;
-  // A row records only its latest takeover, so the remaining cases are uncertain. We report them only for our own
-  // writes, because our worker must learn of every row that it has lost.
+  // A row records only its latest takeover, so the remaining cases are uncertain. We report them only if we are A, the
+  // author of the losing write, because our worker must learn of every row that it has lost.
   const isOurWrite = originNode(loser.stamp.origin) === ourNode;
   return isOurWrite && mayHaveLostRow(winner, loser, ourNode, ourWorker);
 }

@@ -1,6 +1,7 @@
 /**
- * Lists the kinds of records in Patina's replicated system tables, other than tokens (see `access-records.ts`). A node
- * is the id of one host's agent. A worker is a name such as `iad-2`, which several hosts may use in succession.
+ * Besides users' rows, a cluster replicates records about itself, such as its members, its event log and its drains.
+ * This catalogue declares each kind of record, except those for access control. A node is the id of one host's agent. A
+ * worker is a name such as `iad-2`, which several hosts may use in succession.
  *
  * Each entry gives a record's table and key, the encoding of its `details`, and its `lifetime`, which is only
  * documentation. `restore` says what happens to the record when the cluster is restored from a backup (checkpoint):
@@ -45,7 +46,7 @@ export function eventField(name: string): string {
 // the column `node` has the form `<node>/gone`. A placeholder that ends in dots may contain slashes.
 const inMembersTable = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
 const inWorkersTable = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
-/** Declares a kind of order (see `ORDER_RECORDS`). A cancelled order keeps its row, which is marked as inactive. */
+/** Declares a kind of order, such as a drain. A cancelled order keeps its row, which is marked as inactive. */
 const inOrdersTable = (form: string) => ({
   table: RECORD_TABLES.orders,
   key: new KeyForm("kind", form),

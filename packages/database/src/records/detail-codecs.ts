@@ -48,6 +48,7 @@ export const departureCodec: Details<"left" | "dead" | undefined> = {
   decode: (it) => (it === "left" || it === "dead" ? it : undefined),
 };
 
+/** Says how long a host has been unreachable, and how far its automatic removal has progressed. */
 export const absenceCodec: Details<AbsenceRecord> = {
   encode: (it) => JSON.stringify(it),
   decode: (it) => {

@@ -1,7 +1,7 @@
 /**
- * Preserves an app's latest timestamp (its high-water mark) when no row carries that timestamp any more. This happens
- * when a tombstone is purged, or when a row moves to another app. The app's entry in the global index is ordered by
- * this timestamp, so it must never decrease, or the index would seem newer than the region's own data.
+ * A region publishes each app to the global index with the latest timestamp of the app's rows and deletions. That time
+ * must never decrease, or the index would seem newer than the region's own data. It would decrease if the app's newest
+ * row moved to another app, or if its newest tombstone were purged. In both cases, the time is saved here.
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";

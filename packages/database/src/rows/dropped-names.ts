@@ -1,11 +1,10 @@
 /**
  * Keeps data that `patina schema drop` has erased from returning through a local write or a delayed replicated change.
- * A dropped table or column may be added again under the same name, so the time of a write decides what happens to it:
+ * A dropped table or column may be added again under the same name, so the time of a write decides what happens to it.
+ * Suppose that `machines.zone` is dropped at 10:00, and added again at 11:00:
  *
- *   a column's value was written          it is               so it is
- *   before the drop                       dropped and stale   erased
- *   before the column was added again     stale               hidden: stored, but never shown
- *   after that                            current             shown
+ * - A value from before 11:00 is _stale_: it was meant for the old column, so queries must never show it.
+ * - If it is from before 10:00, it is also _dropped_, and must be erased.
  */
 import type { Hlc } from "@patina/base";
 import type { RowChange } from "./body-codec.js";

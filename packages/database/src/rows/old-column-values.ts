@@ -1,6 +1,7 @@
 /**
- * Cleans a replicated row that still has values for a column which was dropped, and perhaps added again later. Besides
- * the `values` of its table's columns, a row has `unknownColumns`, which are stored where no query sees them.
+ * Cleans a peer's row that still has values for a column which was dropped, and perhaps added again later. A value from
+ * before the drop is erased. A later value that was still meant for the old column is only hidden: it moves from the
+ * row's `values` to its `unknownColumns`, which are stored where no query sees them.
  */
 import { takeOutStaleValues } from "./stale-values.js";
 import type { DecodedState, Shape } from "./state-codec.js";

@@ -1,7 +1,7 @@
 /**
- * Stores ownership marks in the table `_patina_marks`. A mark is the ownership metadata that is replicated with a row
- * in addition to its values. It holds the hand-over timestamp, with which a former owner detects its lost writes (see
- * `owners/resolve.ts`), and for a deleted row also the last owner.
+ * A row can be owned by one worker, and taken over by another. If B takes a row after seeing A's write of 10:00, the
+ * row gets a _mark_ that says "10:00", so A can tell that its write of 10:01 was lost. A deleted row's mark also names
+ * its last owner. Marks are replicated with their rows, and this file stores them in the table `_patina_marks`.
  *
  * A mark is valid for one epoch, that is, until the row next changes its owner. It is not part of the row's hash,
  * because the same state of a row always has the same mark.

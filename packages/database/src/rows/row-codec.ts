@@ -1,7 +1,7 @@
 /**
- * The entry point for the binary form of rows, which is used for replication and as the input of a row's hash. This
- * file encodes keys, as their values in key order, and computes the hashes. It re-exports the codecs for a row's
- * `state` (the values of its other columns), and for the `body` of a change (all rows of one transaction).
+ * Encodes a row's primary key as bytes, and computes the row's hash, by which replicas compare their data. A key is
+ * encoded as its values in order. The hash covers the key, the row's `state` (the encoded values of its other columns)
+ * and its `stamp` (when and by whom it was last written).
  */
 import { ByteReader, ByteWriter, readValue, type SqlValue, type Stamp, writeValue } from "@patina/base";
 import xxhash from "xxhash-wasm";

@@ -1,6 +1,9 @@
 /**
- * Takes stale values out of a row. A value is stale if it was written for a column that `patina schema drop` has since
- * erased. There is one function for rows that arrive from peers, and one for local writes.
+ * An operator can drop a column, and later add a new column with the same name. Values that were written for the old
+ * column are _stale_, and must not show up in the new one. They are recognised by their row's timestamp.
+ *
+ * A row from a peer keeps its timestamp, so `takeOutStaleValues` only separates those values from the rest. A local
+ * write gives the row a new timestamp, which would make them look current, so `eraseStaleValues` deletes them.
  */
 import { isSameValue } from "../tables/affinity.js";
 import type { PendingRow } from "./pending-row.js";
@@ -27,8 +30,8 @@ export function eraseStaleValues(row: PendingRow, isStale: (column: string) => b
   if (values === undefined) return row; // The write is a deletion.
   const { table } = row.rows;
 
-  // A stale value can be in a hidden column, which has left the schema but is still in the SQLite table.
-  // `table.values` describes the columns, in the same order as the row's `values`.
+  // Visible columns never hold stale values. A hidden column can: it has left the schema, but is still in the SQLite
+  // table. `table.values` describes the columns, in the same order as the row's `values`.
   const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
     return isHidden && isStale(name) ? defaultValue : (values[i] ?? null);
   });

@@ -18,6 +18,7 @@ export interface GlobalClientOptions {
    */
   readonly apis: () => readonly string[];
   readonly region: string;
+  /** Increases each time the region is restored from a backup. */
   readonly generation: number;
   /** The region's location, for callers that prefer near regions. */
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
@@ -45,6 +46,7 @@ export class GlobalClient {
     this.#options = options;
   }
 
+  /** Sends one row for each app, with its class (`serving`, `standby` or none) and the time of its latest change. */
   async publish(to: number, rows: readonly SummaryRow[]): Promise<void> {
     const { region, generation } = this.#options;
     const body = {
@@ -79,7 +81,7 @@ export class GlobalClient {
     return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
   }
 
-  /** Reads the checksums of the region's index rows, divided into `count` parts. */
+  /** Reads a checksum for each of `count` parts of the region's index rows. An audit then reads those that differ. */
   async readSums(to: number, count: number): Promise<IndexSums> {
     const query = { region: this.#options.region, count };
     return this.#client(to, count * BYTES.sum).call(API.sumPlacements, { query });

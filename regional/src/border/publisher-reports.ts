@@ -27,6 +27,7 @@ export function logReport(daemon: Daemon, effect: Report): void {
         );
       return;
     case "repair":
+      // `missing` counts the rows that the index lacked or had wrong. `ghosts` counts its rows for absent apps.
       log.warn({ missing: effect.missing, ghosts: effect.ghosts }, "the index was repaired");
       return;
     case "refused":
@@ -39,7 +40,7 @@ export function logReport(daemon: Daemon, effect: Report): void {
 
 const NAMED_MAX = 5;
 
-/** The text of the finding `unpublishable-apps`, given each app's problem. */
+/** The text of the health warning `unpublishable-apps`, given each app's problem. */
 export function unpublishableText(apps: ReadonlyMap<string, string>): string | undefined {
   if (apps.size === 0) return undefined;
   const named = [...apps]

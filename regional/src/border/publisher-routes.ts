@@ -22,6 +22,7 @@ export function addPublisherRoutes(app: Hono, { daemon, border, routers }: Parts
   serve(app, API.reportDoubts, async (c) => {
     return { taken: border.onWrongRows((await bodyOf(c, API.reportDoubts)).rows) };
   });
+  // A router announces router URLs (`global`), in case none of the routers that this agent knows responds any more.
   serve(app, API.introduceRouters, async (c) => {
     routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
     return { global: routers.inOrder(region) };

@@ -1,7 +1,9 @@
 /**
- * Sends the requests of a region's publisher to the routers, and turns each outcome into an input for the publisher's
- * state machine. If the region was restored from a backup without this agent, routers reject the agent as replaced. For
- * a while, requests then fail without being sent.
+ * One agent in each region, the publisher, tells the routers which apps the region has. This class sends its requests,
+ * and turns each outcome into an input for the publisher's state machine (`BorderInput`).
+ *
+ * If the region was restored from a backup without this agent, the routers reject the agent as replaced. For the next
+ * minute, its requests then fail without being sent.
  */
 import type { BorderInput } from "@patina/border";
 import type { Daemon } from "@patina/daemon";
@@ -13,6 +15,7 @@ import type { RouterRequest } from "./router-requests.js";
 interface SenderOptions {
   readonly daemon: Daemon;
   readonly routers: Routers;
+  /** If this throws, the request is not sent, and counts as failed. */
   readonly beforeRequest: () => Promise<void>;
   readonly isStopped: () => boolean;
 }
@@ -25,6 +28,7 @@ export class RequestSender {
     this.#options = options;
   }
 
+  /** Returns the input that `onAnswer` builds from the response, or the ready-made input `onFailure`. */
   send<T>({ send, onAnswer, onFailure, failureMessage }: RouterRequest<T>): Promise<BorderInput | undefined> {
     const { routers, beforeRequest, isStopped } = this.#options;
     if (this.#replacementBackoff.isPaused(systemNow().monotonicMs)) return Promise.resolve(onFailure);

@@ -1,6 +1,7 @@
 /**
- * Translates between the publisher's state machine (`Border`) and its HTTP client. For each request that the state
- * machine asks for, this file says which call to make, and which input reports its success or failure.
+ * One agent in each region, the publisher, keeps the routers' index of the region's apps up to date. Its state machine
+ * does no I/O: it asks for a request with an effect, and is told the outcome with an input. For each such effect, this
+ * file defines the HTTP call and those inputs. An effect's `to` is a position in the list of routers.
  */
 import type { BorderEffect, BorderInput, PublishedHeartbeat } from "@patina/border";
 import type { GlobalClient } from "./global-client.js";

@@ -13,7 +13,7 @@ export function workersAffectedBy(rows: readonly ChangedRow[], database: HostAge
   return [...new Set([...theirWorkers, ...removedNamesBackInUse(rows, database)])];
 }
 
-/** Returns the names of removed workers that these changed rows assign to an agent again. */
+/** Finds the removed workers whose names are in use again, as when a new host joins as `iad-2` after its removal. */
 function removedNamesBackInUse(rows: readonly ChangedRow[], database: HostAgent["database"]): string[] {
   const nodes = rows.flatMap(({ table, key }) => (table === WORKERS_TABLE_NAME ? String(key[0]) : []));
   if (nodes.length === 0) return [];

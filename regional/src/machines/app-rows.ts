@@ -1,7 +1,10 @@
 /**
- * Holds one app's machine rows in memory for `RowCache`, so that a write requires rereading only the changed rows. If
- * the rows exceed a limit, they are "shortened": read again without their long values. Rows that still do not fit are
- * left out, and only counted.
+ * Holds one app's machine rows in memory, so that a write requires rereading only the changed rows. No app may exhaust
+ * the memory, so the rows are held in the first of these forms that fits the limits:
+ *
+ * 1. In full, as for nearly every app.
+ * 2. "Shortened": all rows, but without their long values.
+ * 3. "Partial": as many shortened rows as fit. The rest are only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
 import { quoteName } from "@patina/database";

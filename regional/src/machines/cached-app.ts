@@ -1,6 +1,8 @@
 /**
- * One app's entry in `RowCache`: its rows, and the keys of those that have changed since they were read. An app that
- * does not fit into its budget of bytes is "shortened", which means that its rows lack their long values.
+ * An agent caches the machine rows of large apps, so that after a write it reads only the changed rows from SQLite.
+ * This is one app's entry in that cache: its rows, and the keys of those that have changed since they were read.
+ *
+ * Large apps share a budget of bytes. An app that does not fit is "shortened": its rows lack their long values.
  */
 import type { ChangedRow } from "@patina/base";
 import { type AppRows, idOf } from "./app-rows.js";
@@ -52,7 +54,7 @@ export class CachedApp {
   /** Whether a shortened app is worth another attempt with its full rows. */
   mayFitNow(nowMs: number, budgetBytes: () => number): boolean {
     if (nowMs - this.fullReadAtMs <= TRY_WHOLE_EVERY_MS) return false;
-    if (this.#hasChangedSinceFullRead) return true;
+    if (this.#hasChangedSinceFullRead) return true; // The app may have shrunk.
     // `exceededBudget` is set if the app was shortened only because other apps had used up the budget.
     const { exceededBudget } = this.rows;
     return exceededBudget !== undefined && budgetBytes() > exceededBudget * BUDGET_GROWTH_FACTOR;

@@ -1,6 +1,9 @@
 /**
- * Caches the list of excluded workers that a region reports to routers. A worker is on it if an "order" (a replicated
- * administrative record) has drained it, shut it down or removed it.
+ * Builds and caches the list of workers that have been drained, shut down or removed. Each such action is stored as an
+ * "order", a replicated administrative record.
+ *
+ * A worker that is cut off from its region does not receive the order, and would keep sending traffic to its own
+ * machines. The region therefore sends this list to the routers, which pass it on to that worker.
  */
 import type { ChangedRow } from "@patina/base";
 import { ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
@@ -31,6 +34,7 @@ export class ExcludedList {
     this.#exclusions = exclusions;
   }
 
+  /** Returns the workers' names, most recently excluded first. `WHOLE_REGION` precedes them in a drained region. */
   get(): readonly string[] {
     this.#cached ??= this.#build();
     return this.#cached;

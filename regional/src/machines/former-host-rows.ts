@@ -1,6 +1,7 @@
 /**
- * Decides what may happen to the rows that former hosts have left under a worker name such as `iad-2`. The present host
- * can adopt them, or the region deletes them once it has automatically removed their host after a long absence.
+ * When a new host takes over the worker name `iad-2`, the rows of the old host's machines still say `iad-2`. This file
+ * decides what may happen to such rows. An operator can have the new host adopt them. Otherwise, the region deletes
+ * them once it has automatically removed the old host after a long absence.
  *
  * A host is identified by the node ids that its agent has had. A row's `nodes` are those of the host it came from.
  */
@@ -29,6 +30,7 @@ function isFrom(row: WorkerRow, hostNodes: readonly string[]): boolean {
   return row.nodes.some((node) => hostNodes.includes(node));
 }
 
+/** Whether the row's host was removed automatically, and no other host that may run the machine is left. */
 export function awaitsAutoDeletion(database: Database, worker: string, row: WorkerRow): boolean {
   const administrativeState = database.orders.of(worker);
   if (!areAutoRemoved(administrativeState, row.nodes)) return false;

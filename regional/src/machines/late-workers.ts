@@ -1,7 +1,7 @@
 /**
- * Tracks late workers: those that are running, but whose latest writes have not reached this agent. The rows of their
- * machines may be out of date. `RegionParts` therefore reports such a worker's lag as the age of every app that has a
- * machine on it.
+ * Tracks late workers: those that are running, but whose latest writes have not reached this agent. If iad-2's writes
+ * are 30 s late, the rows of its machines may be 30 s out of date. Lookups then report that age for every app with a
+ * machine on iad-2.
  */
 import type { Daemon } from "@patina/daemon";
 import type { MachineRow } from "@patina/endpoints";
@@ -23,8 +23,8 @@ export class LateWorkers {
   /** Updates the set of late workers, and returns the workers whose entry has changed. Call it every second. */
   refresh(): string[] {
     const { freshness, database } = this.#daemon;
-    // If the whole replica is stale, its age already applies to all apps, and reading most of them again would only add
-    // load.
+    // If the whole replica is stale, all apps already report its age. Returning the late workers would only make the
+    // caller read their apps again for nothing.
     if (freshness.staleSinceMs !== undefined) return [];
     if (freshness.late.size === 0 && this.#completeUntilMs.size === 0) return [];
     // A dead worker's machines are not listed, so its missing writes must not increase the age of any list.

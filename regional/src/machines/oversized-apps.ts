@@ -1,7 +1,7 @@
 /**
- * Remembers the apps that exceeded the size limits when `RegionParts` last read them, for the finding (health warning)
- * `oversized-apps`. An app that may fit by now is read again from time to time, so that the finding clears even if no
- * client requests the app any more.
+ * If an app exceeds the size limits, lookups omit its rows' long values, or even some machines. This class remembers
+ * such apps for the finding (health warning) `oversized-apps`. An app that may fit by now is read again from time to
+ * time, so that the finding clears even if no client requests the app any more.
  */
 
 /** The most apps that the finding `oversized-apps` lists by name. */
@@ -35,7 +35,7 @@ export class OversizedApps {
     this.#toRecheck.add(app);
   }
 
-  /** Call it every second. */
+  /** Call it every second. `readAgain` must report its outcome through `record` or `forget`. */
   tick(readAgain: (app: string) => void): void {
     this.#ticks++;
     if (this.#ticks % RECHECK_EVERY_TICKS !== 0) return;

@@ -30,9 +30,9 @@ export class OwnWrites {
   }
 
   /**
-   * Whether this agent has written the machine since its replica became stale (see `OwnRegion.hasWritten`). It is
-   * always false while the disk is unwritable: such an agent still sends its writes to its peers, which may have
-   * overwritten them since.
+   * Whether this agent has written the machine since its replica became stale, so that its own row takes precedence.
+   * This is always false while the disk is unwritable. Such an agent is stale without being isolated: its peers have
+   * received its writes, and may have overwritten them since.
    */
   has(app: string, id: string): boolean {
     const { freshness, database } = this.#daemon;
@@ -40,7 +40,8 @@ export class OwnWrites {
     if (staleSinceMs === undefined || database.refusesWrites) return false;
     const atMs = this.#writtenMs.peek(keyOf(app, id));
     if (atMs !== undefined) return atMs >= staleSinceMs;
-    // If the agent has restarted during the partition, only the database knows about its earlier writes.
+    // A restart during the partition has emptied `#writtenMs`. In that case, ask the database whether the row is newer
+    // than every write from other agents, which means that it was written here during the partition.
     return staleSinceMs <= this.#startMs && database.workerRows.wasWrittenAlone(id);
   }
 }

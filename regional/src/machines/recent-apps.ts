@@ -1,6 +1,6 @@
 /**
- * Holds the rows of recently used apps in memory, for `RowCache`. Apps are evicted when they are idle, when the total
- * size exceeds its limit, and when the database's schema changes.
+ * An LRU cache of large apps' machine rows, which saves reading a whole app from SQLite after each write. Apps are
+ * evicted when they are idle, when the total size exceeds its limit, and when the database's schema changes.
  */
 import type { ReplicatedDatabase } from "@patina/database";
 import type { CachedApp } from "./cached-app.js";

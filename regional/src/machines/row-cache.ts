@@ -64,8 +64,7 @@ export class RowCache {
   note(app: string, row: ChangedRow): void {
     const cached = this.#cached.get(app);
     const needsFullRead = cached === undefined || cached.isFasterToReadInFull;
-    // A full read is faster once over half of the rows have changed. After `forget`, the next `listed` reads and
-    // charges the app afresh. An uncached app needs `forget` too, because an evicted app still has its old charge.
+    // The next `listed` then reads the whole app, and charges its new size to the budget.
     if (needsFullRead) this.forget(app);
     else cached.markOutdated(row);
   }

@@ -13,8 +13,8 @@ export interface AgeInputs extends Pick<Daemon, "hasSynced"> {
 }
 
 /**
- * Returns 0 once the agent has caught up. Otherwise it returns the age of the newest change in the replica. That
- * applies to an agent that has been away, or whose node id has been taken by a newer process.
+ * Returns 0 once the agent has caught up. Otherwise, as after downtime or when a newer process has taken over its node
+ * id, returns the age of the newest change in the replica (`highWater`).
  */
 export function ageMsOf({ database, hasSynced }: AgeInputs): number {
   if (hasSynced) return 0;

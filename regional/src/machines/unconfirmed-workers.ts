@@ -1,8 +1,9 @@
 /**
- * Tracks unconfirmed workers: those that are running, but whose current rows this agent may not have, because their
- * writes are late, they have just returned, or their connection is flapping. Endpoint lists prefer the machines of
- * other workers. The rules are in `confirmation.ts` in `@patina/endpoints`; this class gathers their inputs, and passes
- * the result to `MachineAvailability`.
+ * A worker can be running while this agent lacks its latest writes: they are late, the worker has just returned, or its
+ * connection is flapping. Its rows may then list machines that have already stopped. Such a worker is "unconfirmed",
+ * and endpoint lists prefer the machines of other workers.
+ *
+ * This class gathers the facts about each peer, has `Confirmation` evaluate them, and passes the result on to lookups.
  */
 import { Confirmation, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";

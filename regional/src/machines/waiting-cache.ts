@@ -1,6 +1,7 @@
 /**
- * Caches each worker's "waiting" machines: those that a former host with the same worker name has left behind. An entry
- * is dropped when one of those machines' apps changes, because the new host may have taken over the row.
+ * When a new host takes over the worker name `iad-2`, the former host's machines are "waiting": they get no traffic
+ * until the new host takes over their rows. Lookups need each worker's waiting machines, so this class caches them. An
+ * entry is dropped when one of those machines' apps changes, because the change may be such a takeover.
  */
 import type { ChangedRow } from "@patina/base";
 

@@ -1,5 +1,6 @@
 /**
- * Remembers what the last refresh of `Workers` found for each worker, and detects which workers have changed.
+ * An agent regularly recomputes which of its region's workers are up, in a "refresh". This class keeps each worker's
+ * latest result, and detects which results have changed, so that only those workers' apps have to be read again.
  *
  * A worker is a name such as `iad-2`, which several hosts may use in succession. Each host's agent is a node with its
  * own id. A worker can therefore be up while one of its hosts is absent, and both facts are tracked.
@@ -38,6 +39,7 @@ export class WorkerResults {
       if (agents.length === 0) this.#byWorker.delete(worker);
       else this.#byWorker.set(worker, { agents, wallMs });
 
+      // A region remembers every worker that it has ever had. Later refreshes skip those that are no longer members.
       const whyDown = down.get(worker);
       const isDownAndEvicted = whyDown !== undefined && agents.every(({ isEnlisted: isMember }) => !isMember);
       if (agents.length === 0 || isDownAndEvicted) this.#nextRefresh.skipUntilChanged(worker);

@@ -2,8 +2,9 @@
  * Tracks which of the region's workers are up, so that lookups can omit the machines of those that are down. A worker
  * is a name such as `iad-2`, which several hosts may use in succession. Each host's agent is a node with its own id.
  *
- * `refresh` computes the hosts' states from gossip and the replicated records. The rest of the class is queries about
- * the result. `ops/guide/inside/hosts.md` describes the states.
+ * `refresh` computes the hosts' states from gossip and the replicated records, and the rest of the class reads the
+ * result. Gossip is not enough if this agent is "cut off", reaching less than half of its region, because the fault may
+ * be its own. The agent then asks the routers which hosts have contacted them recently (a "roll call").
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -28,7 +29,6 @@ const LOGGED_MAX = 100;
 
 export class Workers {
   readonly #daemon: Inputs;
-  /** Supplies the routers' "roll call", their list of the agents that have contacted them recently. */
   readonly #routerReports: Pick<RouterReports, "roll">;
   /** Remembers across restarts which nodes are certainly down. */
   readonly #savedDownNodes: SilentNodes;
@@ -87,8 +87,6 @@ export class Workers {
       this.#daemon.log.info({ workers, down: this.down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    // This agent is "cut off" while it reaches less than half of its region. Separate listeners are told when that
-    // begins or ends, and when the roll call arrives or is lost.
     if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
       for (const listener of this.#cutOffListeners) listener();
   }
@@ -189,10 +187,7 @@ export class Workers {
     return this.#health.minoritySinceMs;
   }
 
-  /**
-   * Whether this agent is cut off, but has the routers' roll call. A cut-off agent cannot tell by itself which hosts
-   * are down. The roll call supplies that knowledge, so the agent's endpoint lists remain usable.
-   */
+  /** Whether this agent is cut off, but knows from the roll call which hosts are up, so its lookups remain usable. */
   get hasRollCall(): boolean {
     return this.#health.hasRollCall;
   }

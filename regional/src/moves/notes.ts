@@ -1,7 +1,7 @@
 /**
- * Reads the notes that a region keeps about machines which are moving to or from another region. The notes are sent
- * along with an app's rows, so that a subscriber which combines several regions lists a moving machine exactly once.
- * `moves.ts` writes them.
+ * While a machine moves from iad to fra, a subscriber may see its row in both regions, or in neither. Each region
+ * therefore stores a "note" about its side of the move, and sends it along with the app's rows, so that the subscriber
+ * can list the machine exactly once. This file reads those notes.
  */
 import type { Moves } from "@patina/endpoints";
 import { isRecentMove, visibleNote, noteUnchangedUntilMs } from "@patina/moves";
@@ -27,8 +27,8 @@ export function movesOf({ moves }: MovesSource, app: string): Moves {
 }
 
 /**
- * A note's content for subscribers changes as it ages, without any write. This class tracks when each app must
- * therefore be read again.
+ * A note expires in stages: first some of its fields, and then the whole note. No write announces that, so this class
+ * tracks when each app must be read again.
  */
 export class AgingNotes {
   readonly #untilMs = new Map<string, number>();

@@ -44,9 +44,10 @@ export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, mac
 }
 
 /**
- * The command of an earlier release sends `depart` for every row with this id outside the destination, even if that row
- * is an unrelated machine. The deletion is allowed only if the destination has a row that replaces ours: either this
- * region has itself begun the move, or both rows belong to the same app. `machine` is this region's row and note.
+ * Protects a row from the `patina move` of an earlier release. To move `m1` to fra, that command deletes `m1` in every
+ * other region, even where it is an unrelated machine with the same id. The deletion is therefore allowed only if fra
+ * has a row for `m1`, and either this region has itself begun the move, or both rows belong to the same app. `machine`
+ * is this region's row and note.
  */
 function assertSafeLegacyStep(database: AgentDatabase, { kind, table, id, note }: NotedStep, machine: MachineAt): void {
   if (kind !== "depart" || machine.row === undefined) return;

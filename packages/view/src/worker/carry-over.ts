@@ -14,7 +14,8 @@ export interface KeptRegion extends PlacedRegion {
 }
 
 /**
- * A region is kept for up to `keepMs` while the router cannot reach it, or the router's map is incomplete (`blind`).
+ * Returns `next` with the regions that it lacks copied from `before`. A region is copied only if the router cannot
+ * reach it, or may not know of it because its index is incomplete (`blind`). The copy expires at the age `keepMs`.
  */
 export function carryOver(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
   // A region whose source is `index` is only known to have the app, and comes without machines.

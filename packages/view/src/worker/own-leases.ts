@@ -1,12 +1,13 @@
 /**
- * A registrar is a process that registers a worker's machines under a lease. A worker that is cut off from its region
- * reads apps through a router, but only its own replica knows which of its registrars' leases have expired.
+ * A registrar is a process that registers a worker's machines under a lease. If the lease expires, those machines are
+ * unhealthy. A worker that is cut off from its region reads the region's apps through a router, but the region no
+ * longer hears what happens to this worker's leases. This file corrects that from the worker's own replica.
  */
 import type { RegionPart } from "../wire/messages.js";
 
 /**
- * In an app's state, `out.registrars` lists the expired leases as `WORKER/SOURCE/`. This takes the worker's entries
- * from its `own` replica, and all others from the state that the router has `relayed`.
+ * In an app's state, `out.registrars` lists the expired leases, such as `iad-2/docker/`. This takes the worker's
+ * entries from its `own` replica, and all others from the state that the router has `relayed`.
  */
 export function withOwnLeases(relayed: RegionPart, worker: string, own: RegionPart | undefined): RegionPart {
   const { out = {} } = relayed;

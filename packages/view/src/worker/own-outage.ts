@@ -1,7 +1,11 @@
 /**
- * A worker is "cut off" while it reaches less than half of its region. Either the region has lost most of its hosts, or
- * this worker alone is isolated. This file tells these cases apart with the routers' help, and decides how the worker's
- * lookups label its own region.
+ * Decides whether a worker that is "cut off", because it reaches less than half of its region, should still send its
+ * clients to that region. The routers see the region from outside, and help to tell these cases apart:
+ *
+ *   the region is intact, and only this worker's gossip is blocked     use the region as usual
+ *   the region is intact, but this worker reaches it on no port        `lost`
+ *   most hosts seem to be down, and the routers list the survivors     `minority`
+ *   most hosts seem to be down, and the survivors are unknown          `lost`
  */
 import { AS_MINORITY, type PlacedRegion } from "@patina/placement";
 import type { Clock } from "../clock.js";
@@ -39,18 +43,16 @@ export class OwnOutage {
   labels(hearsRouter: boolean): OutageLabels {
     const routerSeesIntactRegion = this.#seenByRouter.isCurrent;
     if (routerSeesIntactRegion) {
-      // The fault is at this worker. If only gossip is blocked, the worker's proxies still reach the region's machines.
+      // If only gossip is blocked, the worker's proxies still reach the region's machines.
       const areAllPortsBlocked = this.#seenLocally.reachesNoPeer?.() === true;
       if (!areAllPortsBlocked) return {};
     } else {
-      // Most hosts may really be down. If the routers list the surviving hosts, clients can keep using the survivors.
       const routersListSurvivors = this.#seenLocally.hasRollCall?.() === true;
       if (routersListSurvivors) return AS_MINORITY;
     }
-    // Two cases remain: all ports are blocked, or nobody knows which hosts survive. If the worker cannot reach a router
-    // either, the worker itself is probably isolated, so the region gets no label.
+    // The two `lost` cases remain. But a worker that reaches no router either is probably isolated from everything, so
+    // other regions would serve its clients no better.
     if (!hearsRouter) return {};
-    // The worker reaches a router but not its own region, so the region counts as lost after a delay.
     return this.#timing.clock.monotonicMs() >= this.lostAtMs ? { contact: "lost" } : {};
   }
 

@@ -19,7 +19,7 @@ export interface OwnRegion {
   replyOf(app: string): AppReply<RegionPart>;
   /** The other apps that a case-insensitive lookup of this lower-case name could mean. */
   spellingsOf(lower: string): Spellings | undefined;
-  /** More than 0 while the whole replica may lack changes. It has all changes that are older than this. */
+  /** 0 while the replica is current. 5000 means that it may lack the changes of the last five seconds. */
   staleMs?(): number;
   /** Whether this agent wrote the machine while its replica was stale, so that the other agents may lack the write. */
   hasWritten?(app: string, id: string): boolean;
@@ -27,7 +27,7 @@ export interface OwnRegion {
   isFrozen?(): boolean;
   /** Since when this agent has been cut off, meaning that it can reach less than half of its region. */
   cutOffSinceMs?(): number | undefined;
-  /** This agent is cut off, but the routers' roll call tells it which other agents are running. */
+  /** This agent is cut off, but the routers tell it which other agents of its region are running. */
   hasRollCall?(): boolean;
   /**
    * This agent is cut off, and the region's other hosts respond on no port, so its proxies cannot reach their machines

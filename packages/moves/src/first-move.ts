@@ -1,7 +1,8 @@
 /**
- * Identifies a machine by its first move between regions, because its id may be reused. Both regions of a move record
- * it in a note, and every note about a machine repeats two facts about the first move: its time (the field `life`) and
- * its source region (`origin`). Notes of earlier releases lack both.
+ * After the machine `m1` has moved from iad to fra, iad may give the id `m1` to a new machine. The id alone therefore
+ * does not identify a machine. Both regions of a move record it in a note, and every note about a machine repeats when
+ * it first moved (the field `life`) and from where (`origin`). This file tells machines apart by those two facts.
+ * Notes of earlier releases lack both.
  */
 import { isSameLife, type MoveNote, originOf, type RegionNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -16,6 +17,7 @@ export function isSameFirstMove(a: MoveNote, b: MoveNote): boolean {
 
 /** Matches iad's "move 2, gone to fra" with fra's "move 2, here from iad", even if they name no first move. */
 export function areEndsOfOneMove(a: RegionNote, b: RegionNote): boolean {
+  // `a.region` stores the note, and `a.note.region` is the other end of the move.
   const pointAtEachOther = a.note.region === b.region && b.note.region === a.region;
   return a.note.number === b.note.number && pointAtEachOther;
 }

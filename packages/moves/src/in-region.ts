@@ -2,8 +2,11 @@
  * Defines what one region stores about a machine that moves between regions, and when each part expires.
  *
  * Beside the machine's row, each region keeps a note, which tells readers (the agents that build endpoint lists) where
- * the machine is. The comments assume a move from iad to fra. iad's note says `leaving` and then `gone`. fra's note
- * says `here`, and has the flag `open` until the move is finished.
+ * the machine is. In a move from iad to fra, iad's note says `leaving` and then `gone`. fra's note says `here`, and has
+ * the flag `open` until the move is finished.
+ *
+ * A reader may learn that the machine has left iad before it learns of the row in fra. To bridge that gap, iad's `gone`
+ * note carries a copy of fra's row. Readers get the copy for ten minutes, and the rest of the note for a week.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 
@@ -88,9 +91,7 @@ function firstRegionExpiryMs({ life: firstMoveMs }: MoveNote): number {
   return (firstMoveMs ?? 0) + MOVE_NOTES_FOR_MS;
 }
 
-/**
- * How long readers receive iad's copy of the row. A reader needs the copy if its response from fra predates the move.
- */
+/** How long readers receive iad's copy of the row. */
 export const MOVE_COPY_FOR_MS = 600_000;
 /**
  * How long the global index may take to list fra among the app's regions. Readers ask only the listed regions. iad

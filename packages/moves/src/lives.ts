@@ -76,8 +76,8 @@ export function isRowOf(rowPlace: MachineAt, notePlace: NotedAt): boolean {
   // If iad has a note about its row, compare that note with fra's.
   if (isNoted(rowPlace) && hasNotedRow(rowPlace)) {
     if (isSameMachine(rowPlace, notePlace)) return true;
-    // The notes record different first moves, which proves two machines only while iad's note is valid. If a machine
-    // leaves iad after its note has expired, that move is recorded as its first, so one machine can have both notes.
+    // Different first moves normally mean different machines. But an expired note is forgotten: if `m1` came to iad in
+    // May and leaves in July, July is recorded as its first move. So an expired note proves nothing.
     if (!hasExpired(rowPlace)) return false;
   }
   // iad has no valid note about its row. A moved row always arrives with a note, so this row can match only if it is

@@ -14,7 +14,7 @@ export function isNeededByLookups(place: NotedAt, allNotes: readonly NotedAt[]):
   const regionClockMs = place.nowMs ?? Infinity; // If the region has not reported its time, the note counts as old.
   if (isRecentMove(storedNoteAt(place), regionClockMs)) return true;
 
-  // The note in the machine's first region is needed for as long as any note refers to that region as the `origin`.
-  // `visibleNoteAt` omits `origin` from a week after the machine's first move.
+  // For a week after a machine's first move, its notes name the region where it was created (`origin`), say iad. During
+  // that week, lookups would mistake a new `m1` in iad for the old row, and hide it. iad's own note prevents that.
   return allNotes.some((noted) => visibleNoteAt(noted)?.origin === place.region);
 }

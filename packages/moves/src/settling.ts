@@ -1,4 +1,8 @@
-/** The result of planning how to finish or cancel ("settle") a machine's move: the next step, or an obstacle. */
+/**
+ * A machine moves from iad to fra in separate transactions ("steps"), and each region records its progress in a note.
+ * An interrupted move must be finished or cancelled, which is called settling. This is the result of planning that:
+ * the next step, or an obstacle.
+ */
 import type { MoveStep, Stepping } from "./steps.js";
 
 export type Settling =
@@ -8,8 +12,8 @@ export type Settling =
   /** The region has another app's machine with this id, or still needs that app's note. */
   | { readonly kind: "occupied"; readonly region: string }
   /**
-   * `region` has an old row, and the new one was deleted in `home` before the move had ended. `revival` makes the old
-   * row count again.
+   * Someone has deleted the new row in fra (`home`), while iad (`region`) still has the old row. If the operator says
+   * that the machine still runs, the step `revival` makes lookups use iad's row again.
    */
   | { readonly kind: "orphaned"; readonly region: string; readonly home: string; readonly revival: MoveStep }
   /** The next step depends on a region that has not answered. */

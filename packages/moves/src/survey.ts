@@ -4,6 +4,9 @@
  *
  *   { region: "iad",      note: { number: 1, state: "gone", region: "fra" } }
  *   { region: "fra", row, note: { number: 1, state: "here", region: "iad" } }
+ *
+ * Usually all of this is about one machine. But an id can be reused, and two apps can each have a machine `m1`, so the
+ * rows and notes may be about several machines.
  */
 import { homeOf, latestFirst, type RegionNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -48,7 +51,7 @@ export class Survey {
       if (place.row === undefined) return false;
       const latestNoteAboutRow = this.notes.find((noted) => isRowOf(place, noted));
       if (latestNoteAboutRow === undefined) return true; // No move of this machine is recorded.
-      const currentRegion = homeOf(latestNoteAboutRow);
+      const currentRegion = homeOf(latestNoteAboutRow); // This is fra for both notes in the example above.
       return currentRegion === place.region;
     });
   }
@@ -62,7 +65,8 @@ export class Survey {
   }
 
   /**
-   * Whether `app` must not write a note in this place, because another app's machine with this id needs it unchanged.
+   * A region stores only one note per id. Returns whether `app` must not write it, because another app's machine needs
+   * it unchanged, either for lookups or as the evidence of a lost arrival.
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
     const movesToRepeat = this.heads().filter((latest) => this.isArrivalLost(latest));

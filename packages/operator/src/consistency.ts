@@ -74,6 +74,6 @@ async function inconsistencyOf(fleet: Fleet, router: PatinaClient): Promise<stri
   }
   const index = await checkIndex(fleet, router);
   if (isIndexCorrect(index)) return undefined;
-  const { ghosts, missing } = index;
+  const { ghosts, missing } = index; // A ghost is an index entry that its region does not have.
   return `the index has ${ghosts.length} ghosts and lacks ${missing.length} rows, e.g. ${ghosts[0] ?? missing[0]}`;
 }

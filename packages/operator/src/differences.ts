@@ -20,7 +20,7 @@ export interface DifferingBucket {
 }
 
 export interface Differences {
-  /** False if an agent lacked versions that another one held: the difference may only be replication lag. */
+  /** False if an agent lacked transactions that another one held: the difference may only be replication lag. */
   readonly sameHoldings: boolean;
   readonly buckets: readonly DifferingBucket[];
 }
@@ -28,8 +28,8 @@ export interface Differences {
 const TIMEOUT_MS = 3000;
 
 /**
- * Returns no buckets if the copies are equal. A difference between agents that hold the same versions is reported at once, any
- * other one only after it has lasted `withinMs`. Throws `agent-unreachable` if an agent does not answer.
+ * Returns no buckets if the replicas are equal. A difference between agents with the same holdings is reported at once,
+ * and any other only after it has lasted for `withinMs`. Throws `agent-unreachable` if an agent does not answer.
  */
 export async function persistentDifferences(agents: readonly FleetAgent[], withinMs: number): Promise<Differences> {
   const isCertain = ({ buckets, sameHoldings }: Differences): boolean => sameHoldings || buckets.length === 0;

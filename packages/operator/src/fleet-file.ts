@@ -30,6 +30,7 @@ const fleetSchema = z.object({
    * them.
    */
   control: z.url().optional(),
+  /** The URL of the object store that holds the fleet's backups (checkpoints). */
   checkpoints: z.string().optional(),
   /** The store URLs of individual clusters, which override `checkpoints`. */
   checkpoints_by_cluster: z.record(z.string(), z.string()).optional(),
@@ -44,8 +45,8 @@ const fleetSchema = z.object({
 export type FleetAgent = z.infer<typeof agent>;
 export type Fleet = z.infer<typeof fleetSchema> & {
   /**
-   * Set by discovery for each cluster that is down. Its store is known only from an earlier discovery, and the fleet
-   * may have moved to another store since. The candidates are the stores that running agents or the fleet directory
+   * For each cluster that is down, the stores to which its backups may have moved. Such a cluster cannot be asked, so
+   * its store is known only from an earlier discovery. These are the stores that running agents or the fleet directory
    * name now.
    */
   successors?: Readonly<Record<string, readonly { readonly store: string; readonly keyFile: string | undefined }[]>>;
@@ -76,7 +77,7 @@ export function noFleetAt(file = resolve(DEFAULT_DIR, "fleet.json")): AppError {
   });
 }
 
-/** The agents of a region. Throws `region-unknown` with the known regions as a hint, or `region-unreachable` if this host cannot know them. */
+/** The agents of a region. Throws `region-unknown`, or `region-unreachable` if the region may only be out of reach. */
 export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
   const agents = Object.hasOwn(fleet.regions, region) ? fleet.regions[region] : undefined;
   if (agents !== undefined) return must(agents, "agents");

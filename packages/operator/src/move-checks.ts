@@ -1,7 +1,9 @@
 /**
- * The checks that `patina move` makes before it changes anything. `states` has each region's row for the machine, which
- * is null in regions without one. A registrar is the `patina register` process, which writes the rows of containers,
- * services and pods under ids such as `iad-1/docker/…` and `k8s/…`.
+ * `patina move` hands a machine's row to another worker. These are the checks that it makes before it changes anything.
+ * `states` has each region's row for the machine, which is null in regions without one.
+ *
+ * A registrar is the `patina register` process, which writes the rows of containers, services and pods under ids such
+ * as `iad-1/docker/…` and `k8s/…`.
  */
 import { AppError } from "@patina/base";
 import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
@@ -60,7 +62,7 @@ export function refuseFixedColumns(states: readonly MoveState[], { set }: MoveMa
 }
 
 /**
- * Checks for write permission in the destination before the move begins, because even cancelling the move writes a note
+ * Checks for write permission in the destination before the move begins, because even cancelling the move must write
  * there. This sends a request with an empty machine id, which cannot change anything. The agent checks the permission
  * first, so a rejection for any other reason shows that the caller may write.
  */

@@ -34,6 +34,7 @@ export function findDestination(regions: readonly Region[], { to, region, fleet 
     const names = candidates.map(({ name }) => name).join(" and ");
     throw new AppError("bad-request", `${names} have a worker ${to}`, { hint: "Add --region." });
   }
+  // `atWorker` points the region's client at that worker's agent, and returns undefined if the worker is down.
   const target = candidates[0] && atWorker(candidates[0], to);
   if (target !== undefined) return target;
   if (candidates.length > 0)

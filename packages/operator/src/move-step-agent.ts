@@ -24,8 +24,8 @@ export async function connectionForStep(
     const ownerConnection = await atOwner(current, key);
     return failedUrls.has(ownerConnection.client.url) ? current : ownerConnection;
   }
-  // During a repair, `arrive` recreates a row that the region has lost, from the copy in `step.row`. Only the owner may
-  // recreate a row. If the copy names no owner, any agent may.
+  // `arrive` inserts the row in the new region. A repair needs it only if that region has lost the row, as in a
+  // restore. `step.row` is then the old region's copy. Only its owner may insert it, or any agent if it has no owner.
   const worker = step.row[state?.worker_column ?? WORKER_COLUMN];
   if (typeof worker !== "string" || worker === "") return current;
   const workerConnection = atWorker(current, worker);

@@ -1,6 +1,8 @@
 /**
- * The messages for a machine whose move between regions is unfinished ("open"), as `patina verify` and `patina move
- * --settle` print them. Each states the problem, in which "it" is the machine, and a remedy.
+ * A machine moves from iad to fra in steps: fra creates the new row (`arrive`), iad deletes the old row (`depart`), and
+ * the move is recorded as finished. A crash or a restore can leave a step undone. This file has the messages that
+ * `patina verify` and `patina move --settle` print about such a move: a problem, in which "it" is the machine, and a
+ * remedy.
  */
 import { AppError } from "@patina/base";
 import { shellWord } from "@patina/health";

@@ -1,7 +1,7 @@
 /**
- * Keeps one connection per region while `open-moves.ts` settles unfinished machine moves. A step of a move must read
- * and write at the same agent, so a single request cannot simply fail over. If an agent fails, this class switches to
- * another agent of its region, and runs the whole piece of work again.
+ * Keeps one connection (`Region`) per region while a command repairs interrupted moves of machines between regions.
+ * Each step of a repair is a compare-and-set, which must read and write at the same agent, so a single request cannot
+ * simply fail over. If an agent fails, this class switches to another agent of its region, and reruns the whole work.
  */
 import { AppError } from "@patina/base";
 import type { Fleet } from "./fleet-file.js";
@@ -34,7 +34,7 @@ export class RegionConnections {
         return await work(regions);
       } catch (thrown) {
         if (!(thrown instanceof AppError) || isDefiniteRejection(thrown) || attempt === ATTEMPTS_MAX) throw thrown;
-        // `callRegion` adds these details to an error. Without them, there is no failed agent to replace.
+        // The error of a failed request names its region and its agent. With any other error, no agent is to blame.
         const { asked_region: name, asked_agent: url } = thrown.details;
         if (typeof name !== "string" || typeof url !== "string") throw thrown;
         this.failed.add(url);

@@ -9,12 +9,16 @@ import type { RegionConnections } from "./region-connections.js";
 
 export interface SettleMoves {
   readonly fleet: Fleet;
+  /** If false, unfinished moves are only reported. */
   readonly mayWrite: boolean;
-  /** The machines to check. By default, these are all machines for which some region has a move note. */
+  /** The machines to check. By default, these are all machines for which some region has a record of a move. */
   readonly only?: readonly MachineKey[] | undefined;
   /** The table to check. By default, all tables are checked. */
   readonly table?: string | undefined;
-  /** Whether to treat a machine as deleted if its row is lost and its worker is down. */
+  /**
+   * If a restore has removed a moved machine's row, only the machine's worker may recreate it. With `--abandon`, the
+   * machine counts as deleted if that worker is down.
+   */
   readonly abandons?: boolean | undefined;
 }
 

@@ -1,4 +1,8 @@
-/** Applies a client's tags and `max_age` to one region's machines, whose health has already been evaluated. */
+/**
+ * A client that looks up an app can ask for machines with certain tags, and can refuse data that is older than its
+ * `max_age`. This file applies both options to one region's machines. Their health has already been evaluated, and
+ * `isUsed` marks those that may get traffic.
+ */
 import type { Candidate } from "./candidates.js";
 import type { Question } from "./caller-question.js";
 

@@ -1,16 +1,17 @@
 /**
- * Builds the two lists in the result of a router's lookup: the `regions` that have the app, and the regions whose
- * answer is `missing`. An unreachable region is in both lists if a cache or the global index shows that it has the app.
+ * To look up the app `web`, a router asks regions for their machines. It first asks those where the global index lists
+ * `web` (`plan.asks`). If they have no healthy machine, it also asks those where the index may be outdated
+ * (`plan.fallback`).
+ *
+ * This file turns the answers into the result's two lists: the `regions` that have the app, and the regions whose
+ * answer is `missing`. An unreachable region is in both lists if a cache or the index shows that it has the app.
  */
 import type { Now } from "@patina/base";
 import type { Ask, Plan } from "./lookup-plan.js";
 import type { PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
 
-/**
- * Builds both lists from the regions' answers. A lookup asks regions in up to two rounds. `needsSecondRound` is true if
- * the first round has found no healthy machine.
- */
+/** `answers` is keyed by region. `needsSecondRound` is true if the first round has found no healthy machine. */
 export function collectRegions(
   plan: Plan,
   answers: ReadonlyMap<string, RegionAnswer>,
@@ -22,8 +23,7 @@ export function collectRegions(
   // Each region yields a "contribution": an entry for `regions` (`placed`), an entry for `missing`, both or neither.
   const firstRound = plan.asks.map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region), elapsedMs));
 
-  // The second round asks regions where the app may have started without the index knowing. If the second round is not
-  // needed, include only the regions that have answered anyway, and have the app.
+  // If the second round is not needed, include only its regions that have answered anyway, and have the app (`here`).
   const secondRound = plan.fallback
     .filter((ask) => needsSecondRound || answers.get(ask.region)?.outcome === "here")
     .map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region) ?? pendingAnswer(ask), elapsedMs));

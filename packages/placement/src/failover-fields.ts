@@ -1,9 +1,10 @@
 /**
- * Chooses the fields of a lookup's result that make agents move traffic away from a region:
+ * When a router reports where an app runs, it flags the regions that are in trouble, so that agents move traffic away
+ * from them. This file chooses those fields for one region, from what the router knows about it (`Ask`). For fra:
  *
- * - `contact` is set if the region is unreachable (`lost`), or only just back (`returning`).
- * - `minority` is set if fewer than half of its agents are left.
- * - `nearerThan` lists the farther regions that would take over its traffic.
+ * - `contact` is set if fra is unreachable (`lost`), or only just back (`returning`). Both lower fra's rank.
+ * - `minority` is set if fewer than half of fra's agents are left.
+ * - `nearerThan: ["iad"]` means that fra is nearer to the client than iad, but that iad would take over its traffic.
  */
 import type { Ask, Plan } from "./lookup-plan.js";
 import { AS_MINORITY } from "./near.js";

@@ -1,6 +1,8 @@
 /**
- * Grades how recent the data about a region is. A region that answers is `live`; the others are graded by their last heartbeat
- * in the index. Lost contact lowers a region's rank and never removes it, like BGP's long-lived graceful restart (RFC 9494).
+ * Grades how current a router's knowledge of a region is. A region that answers a lookup is `live`. Otherwise the
+ * router goes by the age of the region's last heartbeat: by default `fresh` for 15 seconds, `stale` for up to ten
+ * minutes, and then `expired`. Even an expired region is never removed, as in BGP's long-lived graceful restart
+ * (RFC 9494).
  */
 import type { Now } from "@patina/base";
 import type { RouterConfig } from "./config.js";
@@ -8,15 +10,16 @@ import type { Location } from "./near.js";
 
 export type Grade = "live" | "fresh" | "stale" | "expired";
 
-/** A region's own row in the global tier. */
+/** A region's last heartbeat, as the routers store it. */
 export interface RegionState {
   readonly region: string;
+  /** Rises whenever the region is restored from a backup. */
   readonly generation: number;
-  /** Unix ms by the clock of the global agent that received it. */
+  /** When the heartbeat arrived, in Unix ms by the clock of the router that received it. */
   readonly heartbeatMs: number;
   /** How many apps the region has published. If a router's map has fewer, the map is incomplete. */
   readonly apps: number;
-  /** The URLs of the region's agents, starting with its publisher. */
+  /** The URLs of the region's agents, starting with the one that sends the heartbeats. */
   readonly apis: readonly string[];
   /** The region's location, if configured. */
   readonly location?: Location;
@@ -30,8 +33,8 @@ export interface GradedAge {
 /** An unknown region is graded as if last heard at the Unix epoch. */
 export function gradeOf(region: RegionState | undefined, now: Now, config: RouterConfig): GradedAge {
   const behindMs = now.wallMs - (region?.heartbeatMs ?? 0);
-  // A heartbeat slightly in the future is normal skew. One far ahead comes from a wrong clock, and must not count as fresh
-  // until our clock catches up.
+  // A heartbeat slightly in the future is normal skew. One far ahead comes from a wrong clock, and must not count as
+  // fresh until our clock catches up.
   const ageMs = -behindMs > config.clockSkewMaxMs ? -behindMs : Math.max(0, behindMs);
   if (ageMs <= config.freshMs) return { grade: "fresh", ageMs };
   return { grade: ageMs <= config.staleMs ? "stale" : "expired", ageMs };

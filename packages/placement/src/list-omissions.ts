@@ -1,6 +1,9 @@
 /**
- * Three reasons why an endpoint list can lack machines that the client wants. Each function returns the affected
- * regions, with an explanation. `requested` has the regions that the client has named, or is undefined for all.
+ * An endpoint list can lack machines that are running and healthy: the client has misspelt a region's name, the data is
+ * older than the client's `max_age`, or a region's response was truncated. The client must not conclude that those
+ * machines are gone, so each function here returns the affected regions, with an explanation.
+ *
+ * `requested` has the regions that the client has named, or is undefined for all.
  */
 import { type Candidates, isListable } from "./candidates.js";
 import type { PlacedRegion } from "./placement.js";

@@ -1,6 +1,7 @@
 /**
- * Divides the requests (`Ask`) of a router's lookup into two rounds, each of limited size. The second round is sent
- * only if the first finds no healthy machine.
+ * To look up an app, a router sends a request (`Ask`) to each region where the global index lists the app. The index
+ * may be outdated, so the router may also "probe" unlisted regions. This file divides the requests into two rounds of
+ * limited size. Most probes wait for the second round, which is sent only if the first finds no healthy machine.
  */
 import type { RouterConfig } from "./config.js";
 import type { Ask, ResolveOptions, RouterView } from "./lookup-plan.js";
@@ -33,7 +34,8 @@ export function chooseRounds(
   const chooseBest = (candidates: readonly Ask[], max: number): Round =>
     limitAsks(sortByPreference(view, app, candidates, options.near), max);
 
-  // First round: the listed regions, and the probes that cannot wait.
+  // First round: the listed regions, and the probes that cannot wait. Probes normally have a low limit (`probesMax`),
+  // but an awaited write could be in any region, so only the limit of the whole round applies (`candidatesMax`).
   const urgentProbes = chooseBest(probes.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
   const { asks, skipped } = chooseBest([...listed, ...urgentProbes.asks], config.candidatesMax);
   const firstRound = { asks, skipped: [...skipped, ...urgentProbes.skipped] };

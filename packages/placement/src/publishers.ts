@@ -1,9 +1,10 @@
 /**
- * Detects two agents that both publish a region's heartbeats, which is a sign of a network partition. Also measures how
- * long a region has had a single publisher.
+ * One agent of each region, its publisher, sends the region's heartbeats to the routers. If a network partition splits
+ * the region, each side may have a publisher of its own. The two may not notice each other: both overwrite the same
+ * row, so each may find its own heartbeat whenever it reads that row.
  *
- * This runs on a router, which sees the two agents' heartbeats alternate. The agents may not notice each other: both
- * overwrite the same row, so each may find its own heartbeat whenever it reads that row.
+ * A router, however, sees their heartbeats alternate. This class detects that, and also measures how long a region has
+ * had a single publisher.
  */
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Says whether a region has reported an app's machines. The global index only names the regions that run the app, so
- * the machines must come from each region itself.
+ * An empty endpoint list makes a proxy drop all its servers. So while a region still owes its report of the app's
+ * machines, an agent answers `unknown` instead, and the proxy keeps them. This file says which regions owe a report.
+ * The global index cannot replace a report, because it only names the regions that run the app.
  */
 import type { PlacedRegion } from "./placement.js";
 
@@ -12,7 +13,7 @@ export function hasReported(name: string, regionsWithApp: readonly PlacedRegion[
 
 /**
  * A report is expected only from the agent's own region, and from regions where the index lists the app. If every
- * region counted, one broken region would make proxies in the whole fleet keep their drained machines.
+ * region counted, one broken region would turn all empty lists into `unknown`, and proxies would keep drained machines.
  */
 export function owesReport(
   name: string,

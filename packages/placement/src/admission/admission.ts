@@ -1,8 +1,11 @@
 /**
- * Decides whether a router accepts a region's write to the global index. A publisher may write only its own region's
- * rows, at a limited rate, without future timestamps, and not from a generation that a restore has replaced. A row with
- * a timestamp far in the future would win against every correct row until that time. Rows from a replaced generation
- * would be served until the restored region next audits the index.
+ * Routers hold the global index, whose rows say, for example, that `web` runs in iad. One agent of each region, its
+ * publisher, sends them the region's rows and heartbeats. This file decides whether a router accepts such a request.
+ *
+ * A publisher may write only its own region's rows, and at a limited rate. Two more rules keep wrong rows from lasting:
+ * - No timestamp may be far in the future, because that row would win against every correct row until then.
+ * - The region's generation, which rises with each restore from a backup, must be current. Rows from before a restore
+ *   would be served until the region next checks the index.
  */
 import { type Hlc, hlcToMs, type Now } from "@patina/base";
 
@@ -37,11 +40,13 @@ export const defaultAdmissionConfig: AdmissionConfig = {
 export interface Publication {
   readonly region: string;
   readonly generation: number;
+  /** The timestamp of each row in the request, by a hybrid logical clock. */
   readonly stamps: readonly Hlc[];
   /** For a heartbeat, when the publisher signed the request, in Unix ms by its own clock. */
   readonly sentMs?: number | undefined;
 }
 
+/** What the router's index already has from the region. */
 export interface KnownRegion {
   /** 0 for an unknown region. */
   readonly generation: number;

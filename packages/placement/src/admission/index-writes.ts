@@ -1,12 +1,10 @@
 /**
- * Converts what a region publishes into row writes for the global index: one `placements` row per app, and a `regions`
- * row for its heartbeat.
+ * Each region tells the routers which apps it runs, and sends them heartbeats. This file converts those messages into
+ * writes to the routers' replicated index: one `placements` row per app, and one `regions` row for the heartbeat.
  *
- * A placement keeps the timestamp that its region gave it (the generation and the high-water mark), so an old row never
- * overwrites a newer one, whichever router receives it. A heartbeat's timestamp is the time at which it was sent, so a
- * delayed or repeated heartbeat never overwrites a later one. That timestamp is capped at the router's own time, so
- * that a clock that is ahead cannot block the row. The heartbeat's age is measured by the router's clock, because a
- * publisher with a slow clock would otherwise seem lost.
+ * Messages can arrive late, twice, or at different routers, and the write with the greater `stamp` wins. Stamps
+ * therefore come from the region, so that an old message never overwrites a newer one. A stamp consists of the region's
+ * generation, which rises with each restore from a backup, and a time.
  */
 import { type Hlc, hlcFromMs, hlcToMs, type RowWrite, type SqlValue } from "@patina/base";
 import type { PlacementClass } from "../fib.js";
@@ -18,14 +16,17 @@ export const INDEX_TABLES: readonly string[] = ["placements", "regions"];
 
 export interface PublishedRow {
   readonly app: string;
-  /** Undefined removes the row. */
+  /** `serving` if the app has a started machine in the region, or else `standby`. Undefined removes the row. */
   readonly class: PlacementClass | undefined;
+  /** The timestamp that the region has given this row. */
   readonly highWater: Hlc;
 }
 
 export interface RegionHeartbeat {
   readonly generation: number;
+  /** The latest timestamp of all the region's rows. */
   readonly highWater: Hlc;
+  /** The URLs of the region's agents. */
   readonly apis: readonly string[];
   readonly agents: number;
   readonly apps: number;
@@ -41,7 +42,12 @@ export function placementWrites(region: string, generation: number, rows: readon
   }));
 }
 
-/** Without `sentMs`, as for unsigned requests, the time is now. */
+/**
+ * `sentMs` is the sender's time, which only signed requests have, and `wallMs` is the router's time.
+ *
+ * - The stamp is capped at the router's time, or a sender with a fast clock would block later heartbeats.
+ * - `heartbeat_ms` gives the heartbeat's age. It is the router's time, or a sender with a slow clock would seem down.
+ */
 export function heartbeatWrite(
   region: string,
   beat: RegionHeartbeat,

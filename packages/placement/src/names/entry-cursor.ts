@@ -1,6 +1,7 @@
 /**
- * Finds a name in one page of a `NameTable`, and then reads or changes its value. A page is a run of sorted entries,
- * packed into a buffer. The cursor reuses its own buffers, so that a search allocates nothing.
+ * A router holds millions of app names in a compact sorted map, which packs its entries into byte buffers called pages.
+ * This cursor finds a name in one page, and then reads or changes its value. It reuses its own buffers, so that a
+ * search allocates nothing.
  */
 import { encodeName } from "./name-bytes.js";
 import { type Bytes, emptyBytes, PageReader } from "./page.js";

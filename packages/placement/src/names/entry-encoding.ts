@@ -1,5 +1,6 @@
 /**
- * Encodes the entries of a `NameTable`. Each entry omits the prefix that its name shares with the previous name:
+ * Encodes the entries of the sorted map in which a router holds millions of app names. To save memory, entries are
+ * packed into buffers (pages), and each omits the prefix that its name shares with the previous name:
  *
  *   shared length │ length of the rest │ length of the value │ rest of the name │ value
  *
@@ -15,9 +16,9 @@ export function encodeEntry(out: Bytes, shared: number, name: Bytes, value: Byte
 }
 
 /**
- * Appends to `out` a new start for an existing entry, which now shares `newShared` bytes with its predecessor. Returns
- * the offset in the page from which the entry's old bytes can be kept. `prefixSource` is any name that begins with the
- * prefix that the entry has omitted so far.
+ * An insertion or a removal gives the next entry a new predecessor, with which it shares `newShared` bytes. This
+ * appends that entry's new start to `out`, and returns the offset in the page from which its old bytes can be kept.
+ * `prefixSource` is any name that begins with the prefix that the entry has omitted so far.
  */
 export function reencodeStart(out: Bytes, entry: PageReader, newShared: number, prefixSource: Bytes): number {
   const oldShared = entry.shared;

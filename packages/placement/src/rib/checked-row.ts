@@ -1,7 +1,9 @@
 /**
- * Validates a stored row of the global index, and pairs the result with the row's key, timestamp and writer (`origin`).
- * A router needs those even for an invalid row, in order to quarantine it. A damaged row can have any SQL value in any
- * column, so the names are converted to strings.
+ * A router loads the global index into memory: `placements` rows such as "iad runs web", and `regions` rows with each
+ * region's heartbeat. One damaged row must not break the router, so invalid rows are set aside in a quarantine.
+ *
+ * This file validates a row, and pairs the result with what the quarantine needs: the row's key, its timestamp (`epoch`
+ * and `hlc`) and its writer (`origin`). A damaged row can have any SQL value in any column, hence the `String` calls.
  */
 import { must } from "@patina/base";
 import type { Route } from "../fib.js";

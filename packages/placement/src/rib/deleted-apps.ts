@@ -26,6 +26,7 @@ export class DeletedAppSearch {
     // The last page covers all remaining names.
     const pageEnd = isLastPage ? undefined : [...page.keys()].at(-1);
     for (;;) {
+      // The one extra app shows whether another step is needed.
       const nextApps = this.#fib.appsAfter(this.#lastComparedApp, this.#appsPerStep + 1);
       const appsInRange = nextApps.filter((app) => pageEnd === undefined || app <= pageEnd);
       onMissing(appsInRange.filter((app) => !page.has(app)));

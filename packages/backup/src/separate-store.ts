@@ -9,6 +9,7 @@ import type { CheckpointNote } from "@patina/database";
 export interface SeparateStoreOptions {
   readonly objects: Pick<ObjectStore, "head" | "url">;
   readonly cluster: { readonly name: string; readonly generation: number };
+  /** Returns the members' announcements. An announcement's `manifest` is the checkpoint's id. */
   readonly notes: () => readonly CheckpointNote[];
   /** The number of other members that answer. */
   readonly others: () => number;
@@ -43,8 +44,8 @@ export class SeparateStoreWatch {
     if (now - this.#checkedAtMs < CHECK_EVERY_MS * Math.max(1, others() / CHECKS_PER_INTERVAL_MAX)) return;
     this.#checkedAtMs = now;
     const generationNotes = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
-    // A note of the level `verified` announces a test restore rather than a new checkpoint. A note from before
-    // the clock was set back would count as the newest, and hide all later checkpoints.
+    // Skip `verified` notes, which announce test restores. Also skip notes that are dated in the future, as happens
+    // when the clock is set back. Such a note would stay the newest, and no later checkpoint would be checked.
     const newest = generationNotes
       .filter(({ level, atMs }) => level !== "verified" && !isFutureDated(atMs, nowMs()))
       .toSorted((a, b) => a.atMs - b.atMs)

@@ -17,6 +17,7 @@ export interface BackupContext {
   readonly ownership: StoreOwnership;
   readonly clock: StoreClock;
   readonly status: CheckpointStatus;
+  /** Logs a failure to read or write the store's records of the fleet's CAs and revoked hosts. */
   readonly onFleetRecordFailed: (err: unknown) => void;
 }
 

@@ -81,7 +81,8 @@ export class BackupJobs {
         const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
         return this.#context.status.watchBase(checkpointId);
       },
-      // A new checkpoint could hide an older checkpoint with lost writes from the watch, so the watch goes first.
+      // If this agent's disk came from an old snapshot, the backup has writes that the agent lacks. The watch looks for
+      // them in the newest checkpoints, so it must finish before this agent adds a newer checkpoint without them.
       beforeTaking: async () => lostWrites().ensureChecked(),
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
       onVanished: (checkpoint) => {

@@ -10,7 +10,7 @@ import type { RunningAgent } from "./running-agent.js";
 
 /** What the agent found out about the object store during startup. */
 export interface StoreAtStart {
-  /** The damage that made the agent copy its data from a member, if there was any. */
+  /** Describes the damage if the agent could not restore the backup, and copied a member's data instead. */
   readonly damageAtStart: string | undefined;
   /** Why the store could not be read; undefined if it was. */
   readonly whyUnread: string | undefined;
@@ -18,9 +18,9 @@ export interface StoreAtStart {
 
 export interface CheckpointServiceOptions extends StoreAtStart {
   readonly objects: ObjectStore;
-  /** Opens the same store again, as a new host would. */
+  /** Opens the same store without the cached key, to test that a new host could open the store too. */
   readonly openAfresh: () => Promise<ObjectStore>;
-  /** Returns this agent's current fleet identity, with which it shows that it may write to the store. */
+  /** Returns the agent's current CAs and known members, which show whether the store belongs to this fleet. */
   readonly claimant: () => Claimant;
   /** The store's URL and key file. Bases and test restores run in child processes, which open the store themselves. */
   readonly location: { readonly store: string; readonly keyFile: string | undefined };

@@ -9,7 +9,7 @@ import { everySeconds, type Stop } from "@patina/system";
 export interface StoreOwnershipOptions {
   readonly objects: ObjectStore;
   readonly cluster: string;
-  /** Returns this agent's fleet identity, which changes when the agent loads other CAs. */
+  /** Returns the agent's evidence of its fleet. `authorities` has the fingerprints of the CAs that it now trusts. */
   readonly claimant: () => Claimant;
   readonly onFailed: (error: unknown) => void;
 }

@@ -36,7 +36,9 @@ export interface IndexParts {
  * published the same apps at different times.
  */
 export interface SummedRow {
+  /** The app's state in the region: `serving` or `standby`. */
   readonly class: string;
+  /** A number that rises whenever an operator restores the region. */
   readonly generation: number;
 }
 

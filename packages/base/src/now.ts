@@ -8,8 +8,8 @@ export interface Now {
   /** Unix time in milliseconds. It may jump either way, so use it only for the hybrid logical clock and for display. */
   readonly wallMs: number;
   /**
-   * An earlier Unix time that has certainly passed. It is set only while `wallMs` is unconfirmed and may be too far
-   * ahead. Read it through `safeWallMsOf`.
+   * An earlier Unix time that has certainly passed. It is set only while `wallMs` may be too far ahead, as after a
+   * clock jump that other members have not confirmed. `safeWallMsOf` returns this time if set, and otherwise `wallMs`.
    */
   readonly safeWallMs?: number;
 }

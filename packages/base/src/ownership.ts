@@ -11,8 +11,8 @@ import type { Stamp } from "./stamp.js";
 import type { SqlValue } from "./value.js";
 
 /**
- * The timestamp of the row state that a hand-over replaced. That state belongs to the previous epoch, and the new owner
- * has not seen any later write from that epoch.
+ * The timestamp of the old owner's last write that the new owner had seen when it took the row. If the old owner made a
+ * later write, that write is discarded.
  */
 export type HandoverStamp = Omit<Stamp, "epoch">;
 

@@ -1,10 +1,12 @@
 /**
- * Chooses the checkpoints for a restore, and refuses untrusted checkpoints, such as those that a revoked host kept
- * taking. A chain is a full checkpoint and its deltas. `Branches` has several chains if, for example, both sides of a
- * network partition took checkpoints.
+ * Keeps a restore from using untrusted checkpoints. Suppose that an operator revokes the host iad-1. The other members
+ * now reject iad-1's writes, but iad-1 can still upload checkpoints, and restoring one would let those writes in.
  *
- * Revocations are rows inside the checkpoints, so a chain may turn out to be untrusted only after it was restored. The
- * caller therefore repeats the four numbered steps below until a restore succeeds.
+ * Revocations are rows inside the checkpoints, so the restore may learn of iad-1's revocation only after downloading
+ * them. The caller therefore repeats the four numbered steps below until an attempt succeeds.
+ *
+ * Each attempt restores a list of chains (`Branches`). A chain is a full checkpoint and its deltas. There are several
+ * chains if, for example, both sides of a network partition took checkpoints.
  */
 import { AppError, type Hlc, must } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
@@ -45,9 +47,8 @@ export class GuardedSearch {
   async next(): Promise<Branches | undefined> {
     const { findMembers } = this.#options;
     const proposed = await this.#search.next();
-    // The rule for timestamps is stricter if other members are running. Suppose that a checkpoint from 12:00 has a row
-    // that a fast clock dated 13:00, and the members deleted the row at 12:30. Restoring the checkpoint would bring the
-    // row back. `findMembers` can take seconds, so call it only if the stricter rules would refuse a chain.
+    // Running members can supply the data instead, so the rules are stricter if there are any. Looking for members can
+    // take seconds, so do it only if the stricter rules would refuse a chain.
     if (findMembers !== undefined && this.#trust.wouldRefuseIfMembersRun(proposed?.map(tipOf) ?? []))
       this.#trust.hasMembers = await findMembers();
     this.#leftOut = [];
@@ -83,7 +84,10 @@ export class GuardedSearch {
     this.#trust.readRevocations(databasePath);
   }
 
-  /** Step 3: throws if the revocations from step 2 make one of the restored chains untrusted. */
+  /**
+   * Step 3: throws if the revocations from step 2 make one of the restored chains untrusted. A chain that step 1
+   * knowingly returned as a last resort passes.
+   */
   confirm(branches: Branches): void {
     if (!this.#trust.allowsAll(branches.map(tipOf)))
       throw new TakenByRevokedHost("checkpoint-conflict", "a revoked host took this checkpoint");
@@ -95,7 +99,7 @@ export class GuardedSearch {
     this.#search.reject(tipOf(chain).id, thrown);
   }
 
-  // The remaining methods let the caller rescue trusted members' writes from the refused chains.
+  // iad-1's refused chain may have the only copy of iad-2's last writes. The remaining methods help to rescue those.
 
   /** The chains that step 1 refused. Untrusted chains that step 1 returned as a last resort are not included. */
   get refused(): readonly Chain[] {

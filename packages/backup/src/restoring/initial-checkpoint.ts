@@ -1,6 +1,8 @@
 /**
- * Handles the initial checkpoint when a starting agent restores its data. That is the checkpoint to which an operator
- * last restored the cluster. The operator's restore began a new generation, whose record (`opened`) names it.
+ * When an operator rolls a cluster back, say to the checkpoint of 12:00, the cluster begins a new "generation" with
+ * that checkpoint as its initial checkpoint. The rollback leaves a record in the object store (`opened`), whose
+ * `manifestId` is the checkpoint's id. This file covers the two cases in which a starting agent restores the initial
+ * checkpoint: together with other checkpoints, or alone.
  */
 import {
   type Branches,
@@ -32,8 +34,8 @@ export function initialCheckpointFirst(
 }
 
 /**
- * Restores the generation's initial checkpoint. All members must start from the same state, so there is no fallback if
- * it is damaged.
+ * Builds the data directory from the initial checkpoint `id` alone. Throws `checkpoint-damaged` if the checkpoint is
+ * missing or damaged. There is no fallback, because all members must start from the same state.
  */
 export async function beginFromInitialCheckpoint(
   begin: Omit<BeginFrom, "branches"> & Pick<StartOptions, "cluster">,

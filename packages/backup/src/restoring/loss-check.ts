@@ -18,9 +18,11 @@ export interface LossCheck {
   readonly mayCopyFromSeeds: boolean;
 }
 
-/** Throws if restoring only these chains would lose writes, and records those writes in the store for the members. */
+/** Throws if a damaged checkpoint has writes that the `restored` chains lack. */
 export async function requireNoLoss({ start, objects, search }: LossCheck, restored: readonly Chain[]): Promise<void> {
   const losses = await search.lossesOf(restored);
+  // A lost tip is the last checkpoint of a chain that cannot be restored. Its manifest still lists its transactions, so
+  // record that list in the store, where the members can check whether they have those transactions.
   for (const tip of search.lostTips) {
     await noteLostWrites(objects, tip, "damaged").catch((thrown: unknown) =>
       start.say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
@@ -29,7 +31,10 @@ export async function requireNoLoss({ start, objects, search }: LossCheck, resto
   refuseLoss(start.cluster, losses);
 }
 
-/** If a seed is running, incomplete chains are still worth restoring, because the seed may be behind the store. */
+/**
+ * Like `requireNoLoss`, but tolerates the loss if a seed is running. The agent then restores the incomplete chains,
+ * which may have writes that the seed lacks, and copies the rest from the seed.
+ */
 export async function requireNoLossOrRunningSeed(check: LossCheck, restored: readonly Chain[]): Promise<void> {
   try {
     await requireNoLoss(check, restored);

@@ -29,9 +29,9 @@ export function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): vo
 }
 
 /**
- * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
- * may have left incomplete. An operator can write the rows back with `patina salvage replay`. `restored` is the path
- * of the new database, if there is one.
+ * Saves the old database's rows that the checkpoint lacks to a file, from which an operator can write them back with
+ * `patina salvage replay`. An existing file is rewritten, because it may come from an interrupted restore. `restored`
+ * is the path of the new database, if there is one.
  */
 export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
@@ -50,8 +50,8 @@ export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, res
 }
 
 /**
- * Reads the revocations in the old database. The restore command may have missed some, because this node was down or
- * they arrived just afterwards.
+ * Reads the revocations in the old database, because a restore must not make a revoked token valid again. The restore
+ * command also collects revocations, but may have missed some if this node was down, or if they arrived later.
  */
 export function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
   const database = join(nodeDir, DATABASE_FILE);

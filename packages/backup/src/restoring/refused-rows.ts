@@ -10,6 +10,7 @@ import { describeImage } from "@patina/database";
 import { salvageReadable } from "../salvage/salvage-readable.js";
 import { restoreAside } from "./restore-aside.js";
 
+/** `database` is the path of the new database, and `checkpoints` are the ids of the rejected checkpoints. */
 export async function salvageRefused(
   objects: ObjectStore,
   database: string,
@@ -17,12 +18,12 @@ export async function salvageRefused(
   say: (message: string, details: Readonly<Record<string, string | number>>) => void,
 ): Promise<void> {
   for (const checkpoint of checkpoints) {
-    const { cluster, holdings } = describeImage(database);
+    const { cluster, holdings } = describeImage(database); // `holdings` lists the transactions that the database has.
     const file = `salvage.refused-${checkpoint}.ndjson`;
     try {
       const chain = await readChain(objects, cluster, checkpoint);
-      const rows = await restoreAside({ objects, chain, prefix: `${database}.refused-` }, (refused) =>
-        salvageReadable(refused, parseHoldings(holdings), join(dirname(database), file), { restored: database, say }),
+      const rows = await restoreAside({ objects, chain, prefix: `${database}.refused-` }, (copyPath) =>
+        salvageReadable(copyPath, parseHoldings(holdings), join(dirname(database), file), { restored: database, say }),
       );
       say("saved the rows of a refused checkpoint", { rows, file });
     } catch (thrown) {

@@ -18,7 +18,7 @@ import { adoptChain } from "./adopt-chain.js";
 
 export interface RestoreAside {
   readonly objects: ObjectStore;
-  /** The base, and the deltas after it, in order. */
+  /** A full checkpoint, followed by the deltas that build on it, in order. */
   readonly chain: readonly Manifest[];
   /** The temporary directory's name begins with this path, so its file system needs room for a copy. */
   readonly prefix: string;
@@ -48,13 +48,14 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
         // is being replaced.
         if (progress.phase !== "quarantine" && progress.phase !== "publish") onProgress(progress);
       },
-      quarantineName: "old",
+      quarantineName: "old", // The suffix for a replaced directory. It is required, although nothing is replaced here.
+      // Apply the deltas to the downloaded database. `undefined` says that this is not an operator's rollback.
       prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined, restore.isTest),
       ...(isInWorker ? { unpack: unpackInCallingThread } : {}),
     });
     return await use(join(restoredDir, DATABASE_FILE));
   } finally {
-    await removeGently(join(restoredDir, DATABASE_FILE));
+    await removeGently(join(restoredDir, DATABASE_FILE)); // Shrinks the large file in steps, to spare the disk.
     await rm(tempDir, { recursive: true, force: true });
   }
 }

@@ -1,6 +1,8 @@
 /**
- * Builds the entry for the cluster's event log when an agent has started from a checkpoint. The action is `restore` if
- * an operator started a new generation, and `recover` if the agent restored its data on its own.
+ * Builds the entry for the cluster's event log when an agent has started from a checkpoint. There are two causes:
+ *
+ * - `recover`: the agent restored its data on its own, for example after losing its disk.
+ * - `restore`: an operator rolled the whole cluster back. Each rollback begins a new numbered "generation".
  */
 import type { GenerationRecord, Manifest } from "@patina/checkpoint";
 import type { EventStart } from "@patina/database";
@@ -8,7 +10,7 @@ import type { EventStart } from "@patina/database";
 /** The checkpoint from which an agent has started. */
 export interface Restored {
   readonly newest: Pick<Manifest, "id" | "takenAtMs">;
-  /** The generation's record, if the checkpoint is the one from which an operator's restore started that generation. */
+  /** The record of the operator's rollback. It is set only if `newest` is the checkpoint that the operator chose. */
   readonly opened: GenerationRecord | undefined;
 }
 

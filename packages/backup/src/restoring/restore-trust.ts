@@ -1,7 +1,10 @@
 /**
- * Tracks which checkpoints and writers one restore can trust. A checkpoint is refused if it comes from a revoked host
- * or a replaced CA, or has timestamps in the future. The restore learns some of these facts only as it proceeds, so
- * this class collects the facts, and applies the rules to what is known so far.
+ * A restore must not bring in writes that the cluster's members would reject. It therefore refuses a checkpoint that
+ * comes from a revoked host or a replaced CA, or that has timestamps in the future. A refused checkpoint also has other
+ * hosts' writes, and the restore may still rescue those.
+ *
+ * This class decides which checkpoints to refuse, and whose writes to rescue. Its answers can change during a restore,
+ * because revocations are rows that become known only as checkpoints are downloaded.
  */
 import { type Hlc, originNode } from "@patina/base";
 import type { Manifest } from "@patina/checkpoint";
@@ -59,7 +62,7 @@ export class RestoreTrust {
     this.#distrustedNodes.add(checkpoint.by.node);
   }
 
-  /** Exempts refused checkpoints that the restore cannot avoid from `allowsAll`. Their authors stay distrusted. */
+  /** Makes `allowsAll` accept these refused checkpoints, because the restore has no alternative to them. */
   tolerate(checkpoints: readonly Manifest[]): void {
     for (const checkpoint of checkpoints) {
       this.distrustAuthorOf(checkpoint);

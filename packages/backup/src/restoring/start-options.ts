@@ -8,6 +8,7 @@ import type { Say } from "./old-database.js";
 import type { Restored } from "./restore-event.js";
 
 export interface StartOptions {
+  /** The object store that holds the backup, or undefined if no backup is configured. */
   readonly objects: ObjectStore | undefined;
   readonly cluster: string;
   readonly nodeDir: string;
@@ -18,7 +19,7 @@ export interface StartOptions {
   readonly databasePath?: string | undefined;
   /** Whether a node without data starts from a checkpoint. */
   readonly bootstrap: boolean;
-  /** This agent's fleet identity. Omit it only if the store is already known to belong to this fleet. */
+  /** The agent's CAs and known members, which show whether the store is this fleet's. Omit it if that is certain. */
   readonly claimant?: Claimant;
   /**
    * The addresses of other members. If the newest checkpoint is damaged, a node without data copies from one that is
@@ -31,8 +32,9 @@ export interface StartOptions {
    */
   readonly generationAtSeeds?: () => Promise<number | undefined>;
   /**
-   * If set, a node that has data starts with it after this timeout, or after any error of the store or its key. The
-   * caller must then keep checking the store.
+   * How long a node that has data waits for the store. After this timeout, or any error of the store or its key, the
+   * node starts with its own data. It may then have missed a restore, so a caller that sets this option must keep
+   * checking the store.
    */
   readonly lookWithinMs?: number;
   /** The agent's clock. Timestamps are checked against it if the store's clock is behind. */

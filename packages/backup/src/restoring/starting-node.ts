@@ -1,6 +1,7 @@
 /**
- * What a starting agent knows about its own data, which decides how long it waits for the backup's object store. A
- * generation is the numbered period between two restores of the cluster by an operator.
+ * A starting agent asks the backup's object store for the cluster's generation, a number that rises whenever an
+ * operator restores the cluster. The store may be slow or down. An agent whose own data seems current can then start
+ * anyway, but an agent that needs a checkpoint cannot. This class tells the two cases apart, and chooses the timeout.
  */
 import { join } from "node:path";
 import { DATABASE_FILE } from "@patina/checkpoint";

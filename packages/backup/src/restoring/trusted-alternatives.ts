@@ -1,17 +1,14 @@
 /**
- * Looks for trusted checkpoints after a restore has refused the newest checkpoints, such as those of a revoked host.
- * The result consists of chains. A chain is a full checkpoint and its deltas, and is trusted if its last checkpoint is.
+ * Searches the backup again after a restore has refused its first choice of checkpoints. Suppose that the host iad-1
+ * was revoked at 12:00, but kept taking checkpoints until 12:30. The second search skips those, and finds the newest
+ * checkpoints that are trusted. The result consists of chains, each of which is a full checkpoint and its deltas.
  */
 import type { Branches, ChainSearch, Manifest } from "@patina/checkpoint";
 import type { RestoreTrust } from "./restore-trust.js";
 
 /**
- * Returns the chains to restore instead of `refused`, or undefined if there are none. Also records two kinds of
- * decision in `trust`:
- *
- * - `distrustAuthorOf`: when the restore later rescues writes from refused checkpoints, it skips this host's writes.
- * - `tolerate`: when the restore finally verifies that all restored checkpoints are trusted, it skips these
- *   checkpoints.
+ * Returns the chains to restore instead of `refused`, or undefined if there are none. Also marks the author of each
+ * skipped checkpoint as distrusted, so that the restore rescues none of that host's writes from a refused checkpoint.
  */
 export async function findTrustedAlternatives(
   search: ChainSearch,
@@ -29,7 +26,8 @@ export async function findTrustedAlternatives(
     return true;
   });
   if (chains === undefined) {
-    // Rather than start with no data, the caller may now restore the refused checkpoints after all.
+    // Rather than start with no data, the caller may now restore the refused checkpoints after all. The caller checks
+    // them again after the download, and `tolerate` lets them pass that check.
     trust.tolerate(refused);
     return undefined;
   }

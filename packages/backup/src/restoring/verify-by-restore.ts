@@ -1,4 +1,7 @@
-/** The thorough form of `patina checkpoint verify`. It reports a failed test restore like a damaged object. */
+/**
+ * The thorough form of `patina checkpoint verify`. It reads every byte of a checkpoint, and then runs a test restore,
+ * because intact files can still have missing or wrong rows. A failed restore is reported like a damaged object.
+ */
 import {
   type Manifest,
   type ObjectStore,
@@ -10,8 +13,8 @@ import {
 } from "@patina/checkpoint";
 
 /**
- * Reads every byte of a checkpoint, and then lets `restore` try it, since intact bytes can still lack or contradict
- * rows.
+ * Verifies the checkpoint `which`, such as an id or `latest`. `restore` runs the test restore, and is given the chain:
+ * the full checkpoint and the deltas that lead up to `which`. The report's `findings` are empty if all is well.
  */
 export async function verifyByRestore(
   objects: ObjectStore,

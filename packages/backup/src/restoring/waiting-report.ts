@@ -10,7 +10,8 @@ export class WaitingReport {
   /** The last minute in which this agent tried to write its report. */
   #reportedPeriod: number | undefined;
   /**
-   * The last failed restore. `triedAtMs` is its start by the store's clock, and is set when that clock is next read.
+   * The last failed restore. `triedAtMs` is when the attempt began, so that members can ignore a failure from before
+   * their repair. That time is by the store's clock, so it is filled in when `writeIfDue` next reads the clock.
    */
   #failure: { readonly reason: string; readonly tookMs: number; triedAtMs?: number } = { reason: "", tookMs: 0 };
 
@@ -31,6 +32,7 @@ export class WaitingReport {
     const period = Math.floor(nowMs / WAITING_PERIOD_MS);
     if (period === this.#reportedPeriod) return;
     this.#reportedPeriod = period;
+    // A cluster's generation starts at 1, and rises with each restore by an operator.
     const generation = Math.max(1, await newestGeneration(this.#objects, this.#cluster));
     await noteWaiting(this.#objects, this.#cluster, { generation, triedAtMs, reason }, nowMs);
   }

@@ -24,7 +24,8 @@ export interface Present {
   /** Undefined if the row does not exist. */
   readonly values: readonly SqlValue[] | undefined;
   /**
-   * The timestamp and ownership epoch of the row's last write or deletion. Undefined if the cluster remembers neither.
+   * When the row was last written or deleted (`hlc`), and how often its owner had changed by then (`epoch`). Undefined
+   * if the cluster has no trace of the row.
    */
   readonly stamp: { readonly hlc: Hlc; readonly epoch: number } | undefined;
 }
@@ -32,8 +33,8 @@ export interface Present {
 /** Which writes may be replaced. */
 export interface Bounds {
   /**
-   * Writes in this interval are kept. The checkpoint lacks them, but they were made before the time that the operator
-   * asked for.
+   * Writes in this interval are kept. Suppose that the operator asks for the state of 12:03, and the nearest checkpoint
+   * is from 12:00. The checkpoint lacks a write from 12:01, but the operator does not want that write undone.
    */
   readonly earlier?: { readonly after: Hlc; readonly upTo: Hlc } | undefined;
   /** Writes after this timestamp are kept. */

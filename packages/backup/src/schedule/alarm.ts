@@ -6,7 +6,7 @@
 import { everySeconds, systemNow } from "@patina/system";
 import { createTask } from "node-cron";
 
-/** Skipped seconds are matched one by one up to this many. After a longer jump the alarm rings once, in case one of them matched. */
+/** Up to this many skipped seconds are tested. After a longer jump, the alarm rings once in case any second matched. */
 const SKIPPED_SECONDS_MAX = 60;
 
 /** `expression` has seconds first, and is in UTC. The returned function stops the alarm. */

@@ -7,14 +7,18 @@ import { isFutureDated, partsOfId } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 
 export interface AnnouncedCheckpoints {
-  /** The ids of the newest checkpoint and the newest base. */
+  /** The id of the newest checkpoint, whether full or incremental. */
   readonly newest: string | undefined;
+  /** The id of the newest full checkpoint. */
   readonly base: string | undefined;
   /** The announcement of the last successful test restore. */
   readonly verified: CheckpointNote | undefined;
 }
 
-/** Checkpoints that are dated in the future do not count. */
+/**
+ * `notes` has at most one note for each level (kind) of checkpoint. A note's `manifest` is the checkpoint's id, and ids
+ * sort by time. Checkpoints that are dated in the future do not count.
+ */
 export function announcedIn(notes: readonly CheckpointNote[], generation: number, nowMs: number): AnnouncedCheckpoints {
   const currentNotes = notes.filter(({ manifest }) => {
     const parts = partsOfId(manifest);

@@ -9,18 +9,21 @@ import type { UpkeepOptions } from "./upkeep-options.js";
 
 export class DrillTracker {
   readonly #options: Pick<UpkeepOptions, "drill" | "notes">;
+  /** The last failure. It is obsolete once `#announcedSuccesses()` no longer returns `successesThen`. */
   #failure: { readonly reason: string; readonly successesThen: string } | undefined;
 
   constructor(options: Pick<UpkeepOptions, "drill" | "notes">) {
     this.#options = options;
   }
 
+  /** Tests the checkpoint `id`, and returns the record of the successful test. */
   async run(id: string): Promise<Proof> {
     try {
       const proof = await this.#options.drill(id);
       this.#failure = undefined;
       return proof;
     } catch (thrown) {
+      // A rejected request or an unreachable store does not mean that anything is wrong with the backup.
       if (!isRequestError(thrown) && !isOutage(thrown))
         this.#failure = { reason: asAppError(thrown).message, successesThen: this.#announcedSuccesses() };
       throw thrown;

@@ -1,7 +1,9 @@
 /**
- * Looks for damage in the newest checkpoint without restoring it. It opens the object store as a new host would, and
- * checks the checkpoint's objects. It also reads the report that a starting agent leaves in the store while it is
- * waiting because its real restore has failed.
+ * Looks for damage in the newest checkpoint without the cost of restoring it. There are two sources of evidence:
+ *
+ * - The checkpoint's objects. The check opens the store without this agent's cached key, as a new host would have to.
+ * - A report from a starting agent. If its real restore has failed, that agent writes the reason to the store, and
+ *   waits for a repair.
  */
 import { isOutage, manifestKey, partsOfId, probeKey, readWaiting, verifyCheckpoint } from "@patina/checkpoint";
 import type { AnnouncedCheckpoints } from "./announced.js";
@@ -21,12 +23,13 @@ export async function findDamage(
   const { objects, cluster } = options;
   const damage = await checkObjects(options, newest).catch(async (thrown: unknown) => {
     if (isOutage(thrown)) throw thrown;
-    // The store may have lost its key record. Any write makes this agent put the record back, so write and retry.
+    // The store may have lost the object that holds its key. This agent still has the key, and puts that object back
+    // whenever it writes anything, so write a dummy object and retry.
     await objects.putIfAbsent(probeKey(cluster.name, "upkeep"), Buffer.from('{"fmt":1}'));
     return checkObjects(options, newest);
   });
   const waiting = await readWaiting(objects, cluster.name, { generation: cluster.generation, nowMs });
-  // Ignore a report from before the newest base. A waiting agent keeps repeating it until its next restore attempt.
+  // A new full checkpoint may have repaired the damage, but the waiting agent repeats its report until it tries again.
   const isReportCurrent = waiting !== undefined && waiting.triedAtMs > (partsOfId(base ?? "")?.takenAtMs ?? 0);
   return damage ?? (isReportCurrent ? waiting.reason : undefined);
 }

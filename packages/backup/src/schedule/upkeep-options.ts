@@ -18,11 +18,11 @@ export interface UpkeepOptions {
   readonly others: () => readonly string[];
   /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
-  /** The nodes that are revoked. */
+  /** Returns the ids of the revoked nodes. The store must hold a notice of each revocation. */
   readonly revoked: () => readonly string[];
   /** False if this host was revoked, its CA was replaced, or the store belongs to another fleet. */
   readonly isEntitled: () => boolean;
-  /** The damage that made this agent copy from a member at its start. */
+  /** Describes the damage if this agent could not restore the backup at startup, and copied a member's data instead. */
   readonly damageAtStart?: string | undefined;
   readonly drill: (id: string) => Promise<Proof>;
   /** Takes a base, and announces it to all members. */

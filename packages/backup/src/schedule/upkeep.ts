@@ -69,7 +69,7 @@ export class Upkeep {
       await this.#checkAndRepair(announced, nowMs);
       this.#failedCheck = undefined;
     } catch (thrown) {
-      // An outage says nothing about the store's content, and `failing-checkpoints` reports it if it lasts.
+      // An outage says nothing about the store's content, and a long outage is reported as failing checkpoints.
       if (!isOutage(thrown)) this.#failedCheck = asAppError(thrown).message;
       onFailed("check", thrown);
     }

@@ -38,7 +38,7 @@ interface KeyedStore {
 
 interface OpenOptions {
   readonly patience?: Patience;
-  /** Accepts a store that is marked as moved. Only a move itself and `--source` need this. */
+  /** Accepts a store that the fleet has moved away from. The move itself needs this, and so does `openSource`. */
   readonly mayBeFormer?: boolean;
   /**
    * Opens the store even if the key file is unreadable, so that an agent can still serve. Store requests fail until the
@@ -46,8 +46,8 @@ interface OpenOptions {
    */
   readonly readsKeyLater?: boolean;
   /**
-   * Agents keep writing to a store that has stopped respecting If-None-Match, and report it. Commands refuse to write
-   * there.
+   * Allows writes even if the store ignores If-None-Match, and so may overwrite objects. Agents set this so that
+   * backups continue, and report the problem. Commands refuse to write to such a store.
    */
   readonly isForAgent?: boolean;
   /** Called when a write finds that the record of the store's key is missing or has changed. */

@@ -13,8 +13,8 @@ export class SwitchingStore implements CheckpointStore {
   readonly #onMissing: () => void;
 
   /**
-   * `onMissing` is called when an expected checkpoint does not exist. For an agent that missed a move, this is the
-   * first sign of it.
+   * `onMissing` is called when an expected checkpoint does not exist. This agent may then have missed a move, and be
+   * looking in the old store for a checkpoint that another member wrote to the new store.
    */
   constructor(first: CheckpointStore, onMissing: () => void) {
     this.#currentStore = first;
@@ -78,8 +78,8 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   /**
-   * Rejects a manifest whose chunks went to the previous store. The move has not copied them, because no manifest there
-   * refers to them.
+   * Throws if the store was switched in the middle of a checkpoint. The manifest would then be in the new store, but
+   * its chunks only in the old store, because a move copies only finished checkpoints.
    */
   #refuseSplitCheckpoint(): void {
     const uploadedTo = this.#uploadedTo ?? this.url;

@@ -20,14 +20,15 @@ export interface BaseRequest {
   readonly imagePath: string;
   /** The disk space that the image may use. */
   readonly roomBytes: number;
+  /** Identifies this agent in the checkpoint's manifest. */
   readonly taker: Taker;
 }
 
-/** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete, and `store-failed` if it is damaged. */
+/** Returns the checkpoint's id. Throws `not-ready` for an incomplete database, and `store-failed` for a damaged one. */
 export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
   const { databasePath, imagePath, taker } = request;
-  // Contact the store first. If it is down, no copy is wasted. And once it has responded, later requests wait out an
-  // outage.
+  // Contact the store first, so that the database is not copied in vain if the store is down. This also protects the
+  // upload, because the store's client waits out an outage only if the store has responded before.
   await objects.now();
   const pace = new Pace(databasePath);
   const image = await pacedImage(request, pace);

@@ -18,12 +18,15 @@ export interface Taker {
 }
 
 export interface ChainPosition {
+  /** Whether this is a full checkpoint (`base`) or one of the kinds of delta. */
   readonly level: Level;
   /** The object store's time. */
   readonly atMs: number;
+  /** The checkpoint on which a delta builds. */
   readonly parent?: Manifest;
 }
 
+/** `ImageFacts` describes the saved data, such as its transactions (`holdings`) and its latest timestamp (`hlc`). */
 export function factsOfCheckpoint(
   { generation, schema, holdings, hlc, digest, tables }: ImageFacts,
   { node, origin, authority, version }: Taker,

@@ -11,6 +11,7 @@ import type { Divergence } from "./divergence.js";
 export interface CheckpointWriterOptions {
   readonly objects: ObjectStore;
   readonly database: ReplicatedDatabase;
+  /** The worker thread that reads the changed rows for a delta. */
   readonly deltas: DeltaThread;
   /** Takes a base in a child process, and returns its id. */
   readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker">) => Promise<string>;
@@ -18,10 +19,14 @@ export interface CheckpointWriterOptions {
   readonly nodeId: string;
   /** Returns the CA that issued this node's current certificate. */
   readonly authority?: () => string | undefined;
+  /** The agent's release of Patina. */
   readonly version: string;
   /** How often a delta is taken while nothing changes. */
   readonly heartbeatMs: number;
-  /** Tells whether replicas differ, or have differed since a base was taken. */
+  /**
+   * Guards against replicas that have the same transactions but different rows. `refuse` throws while that is so, and
+   * `isSound` says whether a base is recent enough to be unaffected.
+   */
   readonly divergence: Pick<Divergence, "refuse" | "isSound">;
   /** Awaited before each checkpoint. */
   readonly beforeTaking?: () => Promise<void>;

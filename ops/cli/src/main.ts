@@ -12,6 +12,7 @@ import { programFor } from "./program.js";
 import { withCommentsAsSql } from "./sql-comments.js";
 
 raiseConnectAttemptTimeout();
+// Keep SQL that begins with a `--` comment from being parsed as an option, and turn a bare `apps` into `apps list`.
 const argv = expandShorthands(withCommentsAsSql(process.argv));
 const program = await programFor(argv[2]);
 

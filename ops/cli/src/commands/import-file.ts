@@ -87,7 +87,7 @@ export function agentFinder(
   fleet: Fleet,
   { region, global }: Pick<FileImportFlags, "region" | "global">,
 ): () => Promise<PatinaClient> {
-  // `refuseTwoRegions` has already rejected `--global` with any region other than `global`.
+  // The argument parser has already rejected a conflict such as `--global --region iad`.
   if (global === true) return () => findRouter(fleet);
   if (region === undefined) {
     throw new AppError("bad-request", "the target is missing: --region REGION or --global", {

@@ -84,7 +84,8 @@ export async function takeOverTokens(
   }
   const apiTokens = kept.filter(({ right }) => right !== "join");
   return apiTokens.map(({ id, right, expires, fingerprint }): Kept[number] => {
-    // Only an `operate` token carries its issuer's signature, and only an operator with a certificate can sign.
+    // An administrator's (`operate`) token is signed by its issuer, so the new issuer signs it again if they have a
+    // certificate. The signature covers the token's fingerprint, so that the old issuer cannot swap in another secret.
     if (right !== "operate" || operatorKeys === undefined) return { id };
     if (fingerprint === undefined)
       throw new AppError("switched-off", `an agent of ${cluster} runs a release that cannot keep the token ${id}`, {

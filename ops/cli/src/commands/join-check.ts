@@ -43,6 +43,7 @@ export async function prepareAndCheckHost(
   const startsUnits = start && hasSystemd() && usesDefaultDirs;
   if (startsUnits) {
     createUser(); // The check below tests the checkpoint store as the agent's user.
+    // If this host runs both kinds of agent, the router gets its own user, so that neither can read the other's keys.
     if (isRouterOnWorkerHost === true) separateRouter(config, process.env);
   } else if (isRouterOnWorkerHost === true) {
     note(

@@ -93,6 +93,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     return;
   }
 
+  // This host's own `--register` takes precedence over the fleet-wide setting.
   const registrar = installRegisterFlags(cluster, etc, hostRegisterArgs, fleetRegisterArgs);
   if (!flags.start) return;
   if (!hasSystemd())
@@ -122,7 +123,7 @@ async function startWithoutSystemd(
 
 /**
  * Describes whether the started agent is ready. It may not be: systemd considers it started after half a minute, but
- * waiting for its worker name can take a full minute.
+ * the agent may wait a full minute for a former host with the same name to give that name up.
  */
 async function readinessText(socket: string): Promise<string> {
   const client = new PatinaClient(`unix:${socket}`, { timeoutMs: READINESS_WITHIN_MS });

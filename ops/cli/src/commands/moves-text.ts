@@ -1,7 +1,7 @@
 /**
- * Formats the state of machine moves between regions, for `patina move --settle`, `patina verify` and the restore
- * commands. It lists the moves that were settled (completed or cancelled), those that are still open, and the regions
- * that could not be checked.
+ * Moving a machine (an app instance) to another region takes writes in both regions, so an interruption or a restore
+ * can leave the move half done, or "open". This file formats the result of a search for such moves: those that are now
+ * `settled` (completed or cancelled), those still `open`, and the regions that could not be checked (`unread`).
  */
 import { printable } from "@patina/base";
 import type { MovesFound } from "@patina/operator";

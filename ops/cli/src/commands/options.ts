@@ -67,6 +67,7 @@ async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string
   if (!existsSync(join(dir, "fleet.json"))) return undefined;
   // This large package is loaded on demand, because most commands do not need it.
   const { FleetDir } = await import("@patina/provisioning");
+  // A signer lets hosts join with a token, and such hosts are never added to the directory.
   if (new FleetDir(dir).read().machines.some(({ signer }) => signer === true))
     note(`${dir} does not list hosts that have enrolled themselves. To include them, name any agent with --addr.`);
   return namedFleet({ ...options, fleet: dir });
@@ -86,7 +87,7 @@ export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet 
   if (fleet === undefined && agentUrl === undefined && !hasLocalFleet()) return undefined;
   const found = agentUrl === undefined ? await fleetInFiles(fleet) : await discoverFleet(agentUrl);
   useCaller(found, process.env);
-  rememberEntryAgent(found);
+  rememberEntryAgent(found); // If the command uses a tunnel, later errors can say why other agents are out of reach.
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   if (agentUrl === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
   // Agents do not reveal the checkpoint key, so a discovered fleet gets it from the operator's local files.

@@ -20,8 +20,8 @@ type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {
-  const force = "drain even if some apps run nowhere else, and skip the countdown on a terminal";
-  withEffect(recorded(withWait(withCommon(withRegion(region.command("drain"))))), force)
+  const forceHelp = "drain even if some apps run nowhere else, and skip the countdown on a terminal";
+  withEffect(recorded(withWait(withCommon(withRegion(region.command("drain"))))), forceHelp)
     .description("send a region's traffic to the other regions")
     .action(inRegion(drain));
   recorded(withCommon(withRegion(region.command("resume"))))
@@ -38,6 +38,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   if (options.force !== true) assertAppsRunElsewhere(region, effect);
   await warnOfLosses(options, { region }, effect);
+  // With `--wait`, `drainWith` repeats the request until no agent lists the region's machines any more.
   const state = await drainWith(async (how) => agent.call(API.drainRegion, how), options);
   print(options.output, { ...state, ...effect }, () => `${region} is drained\n`);
 }

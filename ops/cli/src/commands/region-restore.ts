@@ -6,8 +6,8 @@
  * - `rollback` resets a running cluster to an earlier checkpoint.
  * - `readmit` lets a region publish its apps again after it lost everything and started over.
  *
- * Each picks a procedure of @patina/restore, runs it through `runRestore`, and prints the result. The global index can
- * also be rebuilt from the regions instead of a checkpoint.
+ * `runRestore` shows the plan and the progress. Afterwards, it repairs the `moves` of machines between regions that the
+ * restore has left half done.
  */
 import { openSource } from "@patina/backup";
 import { agentsOf, GLOBAL_CLUSTER } from "@patina/operator";
@@ -22,6 +22,7 @@ import { dryRunText, restoredText, rolledBackText } from "./restore-text.js";
 export interface RestoreFlags extends RunFlags {
   readonly from: string;
   readonly replace?: boolean;
+  /** The URL of another fleet's checkpoint store, from which to copy the data. */
   readonly source?: string;
   readonly sourceKeyFile?: string;
 }
@@ -70,8 +71,8 @@ export async function rollback(cluster: string, options: RollbackFlags): Promise
 }
 
 /**
- * Restarts a region from a fresh checkpoint as a new generation. The plan is confirmed first, so that a dry run takes
- * no checkpoint.
+ * The global index rejects a region that has started over with a lower generation than it had before. This restarts the
+ * region from a fresh checkpoint as a new generation. The plan comes first, so that a dry run takes no checkpoint.
  */
 export async function readmit(region: string, options: RunFlags): Promise<void> {
   agentsOf(await fleetOf(options), region); // Throws if the region is unknown.

@@ -1,7 +1,7 @@
 /**
- * Finds the workers that have changed region, for the second run of `patina region split`. The operator has stopped
- * each worker's agent in the region `from`, and started one in the region `to`. That may have been only a second ago,
- * so the search is retried, and the result includes a freshly discovered fleet.
+ * To split a region, an operator stops the agents of some hosts (workers) in the region `from`, and joins those hosts
+ * to the region `to`. `patina region split` then moves their rows, and this file tells it which workers have arrived.
+ * They may have joined only a second ago, so the search is retried, and the result has a freshly discovered fleet.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor } from "@patina/base";

@@ -44,8 +44,8 @@ export async function finishSplit(initialSplit: Split): Promise<void> {
 }
 
 /**
- * Only workers that the first run has marked for `transfer` are evicted. Scripts for earlier releases evict the worker
- * themselves, and would fail if it were already evicted.
+ * Selects the workers whose `transfer` was announced with `patina region split --worker NAME`. Older scripts skip that
+ * step and evict the worker themselves, which would fail if it were already evicted.
  */
 async function workersToEvict(source: PatinaClient, arrived: readonly string[]): Promise<string[]> {
   const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
@@ -75,6 +75,6 @@ async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClien
   };
   for (const node of nodes) await revokeHost(fleetWithoutWorker, from, node, undefined);
   const fleetDir = await directoryOf(fleet, flags.dir);
-  fleetDir?.forgetKey({ cluster: from, name: worker, address: "" });
+  fleetDir?.forgetKey({ cluster: from, name: worker, address: "" }); // Deletes the operator's copy of its old key.
   for (const node of nodes) await source.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
 }

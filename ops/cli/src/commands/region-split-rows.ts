@@ -1,8 +1,8 @@
 /**
- * Moves the machine rows of one worker to the region that the worker has joined, for `patina region split`. `source` is
- * an agent of the old region.
+ * In `patina region split`, a host (worker) has left `iad` and joined `ewr`, but the rows of its app instances
+ * (machines) are still in `iad`. This file moves them. `source` is an agent of the old region.
  *
- * The worker's registrar, which writes the rows for its containers and services, may already have written a row in the
+ * The host's registrar, which writes the rows for its containers and services, may already have written a row in the
  * new region. Moving that row then fails with `version-mismatch`, and only the old copy has to be deleted.
  */
 import type { PatinaClient } from "@patina/api/client";

@@ -2,8 +2,6 @@
  * Runs `patina register --kubernetes NAME`, which keeps a machine row for each selected pod until a signal arrives. It
  * writes through any of the agents that `--agent` lists, and waits until one of them is up. With `--leave`, it deletes
  * the rows and exits instead, without waiting for an agent or contacting Kubernetes.
- *
- * The `source` is a name, derived from the cluster and the namespace, that identifies this registrar's rows.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -56,6 +54,7 @@ function apiServerUrl({ kubernetesApi }: KubernetesFlags): string {
   throw new AppError("bad-request", `${url} is not an https:// URL`, { hint });
 }
 
+/** Also returns `source`, a name made from the cluster and the namespace, which marks the rows of this command. */
 function prepareClient(name: string, { namespace, agent }: KubernetesFlags) {
   const source = sourceOfCluster(name, namespace);
   if (source === undefined)

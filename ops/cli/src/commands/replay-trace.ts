@@ -72,7 +72,7 @@ async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<str
 interface RowCounts {
   /** The changes of class that the regions published. */
   readonly transitions: number;
-  /** The rows that index audits added, for apps that an agent had seen before it became its region's publisher. */
+  /** The rows that a region found missing from the index and added, for example after its publishing agent changed. */
   readonly repaired: number;
   /** Requests that were sent again, possibly to another global agent, which may write the same row a second time. */
   readonly unanswered: number;
@@ -80,7 +80,7 @@ interface RowCounts {
   readonly rowsWritten: number;
 }
 
-/** Sums the counters of all agents, because changes sent by a former publisher also count. */
+/** One agent at a time publishes a region's apps. That role can move, so the counters of all agents are summed. */
 async function countRows(fleet: Fleet): Promise<RowCounts> {
   const reported = { transitions: 0, repaired: 0, unanswered: 0 };
   for (const { api } of Object.values(fleet.regions).flat()) {

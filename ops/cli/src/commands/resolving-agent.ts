@@ -1,7 +1,7 @@
 /**
- * Chooses the agent that `patina apps resolve` and `patina apps explain` query. This is normally a router. If all
- * routers are unreachable, the commands fall back to the worker that knows most about the app, and warn that the result
- * may be incomplete.
+ * Chooses the agent that `patina apps resolve` and `patina apps explain` query. This is normally a router, which knows
+ * where apps run in all regions. If all routers are unreachable, the commands fall back to the regional agent (worker)
+ * that knows most about the app, and warn that the result may be incomplete.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { type AppError, appNameProblem, asAppError } from "@patina/base";
@@ -22,6 +22,7 @@ const TIMEOUT_MS = 5000;
 /** The worker with the highest rank is chosen. Each endpoint adds one if the app runs in the worker's own region. */
 const RANK = { knowsNothing: 0, knowsApp: 1, requestedByUser: Infinity };
 
+/** The chosen `agent`, the `agents` that could replace it, and their `kind`, such as "routers" or "workers". */
 export interface ResolvingAgent extends Omit<QueryTargets, "what"> {
   readonly agent: PatinaClient;
   /**

@@ -41,7 +41,7 @@ export async function runRestore(
   const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
   const found = await fleetOf(options);
-  // `--store` also clears `successors`, the other stores to which the fleet may have moved.
+  // With `--store`, use only that store, and none of the fallback stores (`successors`).
   const fleet =
     store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
   const progress = restoreProgress(output, dryRun === true);
@@ -98,6 +98,7 @@ async function reconcileWithFleet(
   return moves;
 }
 
+/** The stage is `opening` while the new generation is being committed, and `open` once that has succeeded. */
 function interruptedText(cluster: string, stage: "opening" | "open", generation: number): string {
   const then = `The agents of ${cluster} restart from it within a minute, and put later writes aside.`;
   return stage === "opening"

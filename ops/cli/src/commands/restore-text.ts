@@ -10,8 +10,8 @@ import { counted, renderTable } from "../output.js";
 export const NO_ROWS = "none";
 
 /**
- * The result of a run that found that the agents had already completed an earlier, interrupted restore. Such a result
- * has `resumed: "followed"`.
+ * If the command is interrupted, the agents may still complete the restore. Running the command again then has nothing
+ * left to do, and its result has `resumed: "followed"`.
  */
 function alreadyRestoredText({ cluster, generation }: RestoredCluster): string {
   return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an interrupted run had started.
@@ -38,7 +38,7 @@ export function restoredText(result: RestoredCluster, took: string): string {
   const { cluster, checkpoint, generation, rows, agents } = result;
   const table = renderTable(
     ["agent", "state", "old data"],
-    agents.map(({ agent, state, quarantine }) => [agent, state, quarantine ?? "beside its node_dir, if it had any"]),
+    agents.map(({ agent, state, quarantine: dir }) => [agent, state, dir ?? "beside its node_dir, if it had any"]),
   );
   return `${cluster} is restored from ${checkpoint ?? ""} as generation ${generation} in ${took}: ${countsText(rows)}\n${remarks(result)}${table}`;
 }

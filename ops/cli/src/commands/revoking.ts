@@ -30,9 +30,9 @@ export async function revokeCredential(fleet: Fleet, cluster: string, id: string
 }
 
 /**
- * Revokes a host in its own cluster and in the other tier: at the routers for a region's host, and in all regions for a
- * router. `api` is the host's URL. The host may be compromised, so its response is ignored, and it is never sent the
- * operator's token.
+ * Revokes a host wherever its certificate is accepted. A host of `iad` is revoked in `iad` and at the routers (the
+ * global index servers). A router is revoked at the other routers and in all regions. `api` is the host's URL. The host
+ * may be compromised, so its response is ignored, and it is never sent the operator's token.
  */
 export async function revokeHost(
   fleet: Fleet,

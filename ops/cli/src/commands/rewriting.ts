@@ -13,6 +13,7 @@ import type { ReportedEvent } from "../operations/operation.js";
 import { counted, note, renderTable } from "../output.js";
 
 export interface RewriteFlags {
+  /** A row is normally written through the host that owns it. This says what to do if that host is down. */
   readonly absentOwners: RewriteOptions["absentOwners"];
   readonly show: number;
 }
@@ -49,6 +50,7 @@ function rowsOf(text: string): number {
   return Number(text);
 }
 
+/** Connects a rewrite to the terminal. Once the plan is confirmed, the start of `event` goes into the audit log. */
 export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: ReportedEvent): RewriteOptions {
   const { absentOwners, show, dryRun } = flags;
   const confirm = async ({ counts }: Difference): Promise<void> => {

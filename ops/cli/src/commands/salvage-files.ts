@@ -1,7 +1,7 @@
 /**
- * Selects the files of saved rows on which `patina salvage` works. An agent writes such a file before it loses rows,
- * for example in a rollback. A `Source` is either a `HeldFile`, which is still on an agent's host, or the path of a
- * local copy. To dismiss a file means that its agent stops reporting it.
+ * Before an agent loses rows, for example in a rollback, it saves them to a file, so that an operator can write some of
+ * them back with `patina salvage`. This file selects that command's input. A `Source` is either a `HeldFile`, which is
+ * still on an agent's host, or the path of a local copy.
  */
 import { statSync } from "node:fs";
 import { salvageId } from "@patina/backup";
@@ -15,6 +15,7 @@ import type { CommonOptions } from "./options.js";
 export interface SalvageFlags extends CommonOptions, SalvageFilters {
   readonly region?: string;
   readonly agent?: string;
+  /** Selects rollbacks by number. Each rollback starts a new numbered "generation" of its cluster. */
   readonly rollback?: readonly number[];
 }
 
@@ -22,7 +23,7 @@ export interface RegionFlags extends SalvageFlags {
   readonly region: string;
 }
 
-/** The files to read, and the worker of each node. */
+/** Returns the local `files` if any are given, or else the agents' files. `workers` maps node ids to host names. */
 export async function sourcesOf(
   fleet: Fleet,
   files: readonly string[],
@@ -69,8 +70,8 @@ function noteUnmatchedRollbacks(available: ReadonlySet<number>, requested: reado
 }
 
 /**
- * Returns the agents' files that correspond to these sources, so that they can be dismissed. A local copy is matched by
- * reading it again, so pipes are skipped.
+ * Returns the agents' files that correspond to these sources, so that the agents can be told to stop reporting them. A
+ * local copy is matched by reading it again, so pipes are skipped.
  */
 export async function originalsOf(fleet: Fleet, region: string, sources: readonly Source[]): Promise<HeldFile[]> {
   // The sources are either all local paths, or all files that agents hold.

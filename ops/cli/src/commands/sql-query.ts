@@ -49,7 +49,8 @@ export async function query(given: string | undefined, options: QueryFlags): Pro
   const parameters = parametersOf(sql, options.param);
   const ask = async ({ name, connect, isForwarded }: Target): Promise<Omit<RegionRows, "region">> => {
     const client = await connect();
-    // Typing a parameter may need the region's schema. A router does not have it, so its client is not passed.
+    // `parameters` fetches the region's schema to decide whether a value such as `1.10` is a number or text. A router
+    // does not have that schema, so no client is passed, and such a value is rejected.
     if (isForwarded === true) return throughRouter(client, name, [sql, await parameters(undefined)]);
     return client.query([sql, await parameters(client)]);
   };

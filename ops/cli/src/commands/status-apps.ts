@@ -19,7 +19,7 @@ export async function fleetAppHealth(agents: readonly FleetAgent[]) {
   return firstResponse(agents, async (client) => client.call(API.listAppHealth, { query: { limit: 1 } }));
 }
 
-/** Returns no facts if the region is down, or denies this user access. */
+/** Asks the region's agents that are `up`. Returns no facts if there are none, or if they deny this user access. */
 export async function regionAppHealth({ up, facts }: ClusterStatus): Promise<Pick<ClusterFacts, "hurt" | "emptied">> {
   if (up.length === 0 || facts.refusal !== undefined) return {};
   const [hurt, emptied] = await Promise.all([
@@ -30,6 +30,7 @@ export async function regionAppHealth({ up, facts }: ClusterStatus): Promise<Pic
   // An app that is already listed as unhealthy is not reported again as emptied.
   const unhealthyApps = new Set(Object.values(byCause).flat());
   const emptiedApps = emptied?.apps.filter(({ app }) => !unhealthyApps.has(app)) ?? [];
+  // Emptied apps are found in the region's history of changes, so say if that could not be searched fully.
   const whyUnchecked = emptied === undefined ? "its history is unavailable" : emptied.limitation;
   const unchecked = whyUnchecked === undefined ? [] : [{ region: facts.cluster, reason: whyUnchecked }];
   return {

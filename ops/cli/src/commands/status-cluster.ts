@@ -1,4 +1,8 @@
-/** Gathers the state of one cluster (a region, or the global routers) for `patina status`. */
+/**
+ * Gathers the state of one cluster (a region, or the global routers) for `patina status`. The command has already
+ * probed each agent's readiness. This file adds the app count, the gossip membership and the state of the backup, and
+ * splits the result in two: `figures` for the cluster's row in the table, and `facts` for the warnings below it.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -40,7 +44,6 @@ export interface ClusterFigures {
 
 export interface ClusterStatus {
   readonly figures: ClusterFigures;
-  /** The observations from which the warnings below the table are derived. */
   readonly facts: ClusterFacts;
   /** The agents that responded, with the ready ones first. */
   readonly up: readonly FleetAgent[];
@@ -49,8 +52,8 @@ export interface ClusterStatus {
 /**
  * Builds a cluster's status from the probes of its agents. A probe has no `readiness` if its agent did not respond.
  *
- * Through a tunnel, `probed` contains only the reachable agents. The agent at the end of the tunnel reports on the
- * others, and `reportedDown` says how many agents that report lists as down.
+ * `reportedDown` matters only through a tunnel. With a tunnel to `iad-1`, `probed` may hold just that agent, and
+ * `reportedDown` says whether `iad-1` sees other agents as down. The caller then adds those agents to the result.
  */
 export async function gatherClusterStatus(
   fleet: Fleet,
@@ -92,7 +95,7 @@ export async function gatherClusterStatus(
   const facts = {
     cluster,
     agents,
-    isAllAsked: true, // Says that `agents` lists healthy agents too, and not only those with problems.
+    isAllAsked: true, // Says that `agents` is complete. The caller resets this if a tunnel hides some agents.
     ...backupAtAgents, // The age of the backup, or why access was denied.
     ...memberFacts,
     ...storeFacts, // Why agents that are down cannot start, or why the store is unreadable.

@@ -16,8 +16,8 @@ export function isExpired(thrown: unknown): boolean {
 }
 
 /**
- * Returns a warning if the user's certificate has expired or will soon, unless an agent has already reported that.
- * Agents learn of a client certificate only when it is used.
+ * Returns a warning if the user's certificate has expired or will soon. An agent that has seen the certificate in use
+ * gives the same warning, so nothing is returned if it is among the agents' `reportedTexts`.
  */
 export function ownCertificateWarning(
   fleet: Fleet,

@@ -1,7 +1,7 @@
 /**
- * Merges two accounts of a cluster's health, so that `patina status` reports each problem once. Through a tunnel, the
- * command may reach only one agent, the entry agent. The `direct` facts are what the command saw itself, and take
- * precedence. The `indirect` facts are what the entry agent reports about the whole cluster.
+ * With a tunnel to `iad-1`, `patina status` may reach only that "entry agent". It then has two accounts of the health
+ * of `iad`: what it saw itself (`direct`), and what `iad-1` reports about the whole region (`indirect`). This file
+ * merges them so that each problem is reported once. The direct facts take precedence.
  */
 import type { AgentFacts, ClusterFacts } from "@patina/health";
 

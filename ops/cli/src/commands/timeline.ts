@@ -58,8 +58,8 @@ async function timeline(flags: Flags): Promise<void> {
 }
 
 /**
- * Fetches the fleet's timeline with `askJournals`, which asks an agent that knows the whole fleet, normally a router.
- * The command must also work during a router outage, so it then queries each region and merges the results.
+ * Fetches the timeline from an agent that knows the whole fleet, normally a router (a global index server). The command
+ * must also work during a router outage, so it then queries each region and merges the results.
  */
 async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const ask = async (agent: PatinaClient): Promise<Timeline> => agentTimeline(agent, flags);

@@ -1,7 +1,7 @@
 /**
  * Extends the lifetime of an API token or a join token, for `patina token extend`. The secret stays the same, so
  * nothing has to be redistributed to clients or hosts. An operator who authenticates with a certificate also signs the
- * extension.
+ * extension, because agents that require a signature for a token ignore an unsigned extension of it.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";

@@ -50,12 +50,13 @@ function agentText(worker: ListedWorker): string {
   return hosts === "" ? worker.agent : `${worker.agent} (${hosts})`;
 }
 
+/** `avoided` is the reason, such as `flapping`, why lookups prefer other workers although this one is running. */
 function trafficText({ out, avoided }: ListedWorker): string {
   if (typeof out === "string") return pc.yellow(`no: ${out}`);
   return avoided === undefined ? pc.green("yes") : pc.yellow(`avoided: ${avoided}`);
 }
 
-/** A lease is a sign of life that a registrar or a user's scheduler keeps renewing. The API calls both `registrars`. */
+/** `registrars` are the programs that register the worker's machines. Each renews a lease to show that it is alive. */
 function leasesText({ registrars }: ListedWorker): string {
   return Object.entries(registrars)
     .map(([name, state]) => (state === "running" ? name : pc.red(`${name} (${state})`)))

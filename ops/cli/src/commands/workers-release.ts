@@ -29,6 +29,7 @@ export function addRelease(command: Command): void {
 }
 
 async function release(worker: string, lease: string, options: Flags): Promise<void> {
+  // The leases `docker`, `file` and `consul` are held by `patina register`, and not by a scheduler.
   if (WORKER_SOURCES.includes(lease)) {
     throw new AppError("bad-request", `the lease ${lease} belongs to a registrar`, {
       hint: "Stop the registrar, and run `patina register --leave` on its host.",
@@ -43,7 +44,7 @@ async function release(worker: string, lease: string, options: Flags): Promise<v
     });
   }
   const query = { worker, ...(options.force === true && { force: true }) };
-  const agent = await writerOf({ ...options, region, worker });
-  await agent.call(API.forgetRegistrar, { path: { source: lease }, query });
+  const ownAgent = await writerOf({ ...options, region, worker });
+  await ownAgent.call(API.forgetRegistrar, { path: { source: lease }, query });
   print(options.output, { region, worker, lease }, () => `released the lease ${lease} of ${printable(worker)}\n`);
 }

@@ -1,7 +1,12 @@
 /**
- * Implements `patina workers remove`, which takes workers or routers out of the fleet. The command evicts each host, so
- * that the cluster stops waiting for the host, and deletes each worker's rows. With `--revoke`, the command first
- * revokes the host's certificate permanently, and removes the host from the operator's fleet directory.
+ * Implements `patina workers remove`, which takes hosts out of the fleet. There are three kinds of `Host`:
+ *
+ * - A worker, which runs apps and has a count of `machines`. It is evicted from its cluster, and its rows are deleted.
+ * - Another cluster member, such as a router. It has no `machines`, and is only evicted.
+ * - A host that is known only from the fleet directory, the operator's local list of hosts and keys. It has no `client`
+ *   for its cluster, so it cannot be evicted.
+ *
+ * With `--revoke`, the command first revokes the host's certificate permanently, and takes it off that list.
  */
 import { printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -74,14 +79,13 @@ async function remove(names: readonly string[], flags: RemoveFlags): Promise<voi
 /** Revokes the host's certificates, removes it from the fleet directory, and waits until its cluster has dropped it. */
 async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Promise<void> {
   const { name, cluster, nodes, client, listed: directoryEntry } = host;
-  // `client` calls an agent in the host's cluster, and is undefined if only the fleet directory knows the host.
   if (client !== undefined) {
     for (const { node, api } of nodes)
       note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, api)).trimEnd());
   }
   if (dir !== undefined && directoryEntry !== undefined) {
-    // The directory holds a certificate for the host. If the loop above did not cover that certificate's node, the
-    // argument "revoke" makes `removeFromDirectory` revoke the certificate.
+    // The directory has its own copy of the host's certificate. `removeFromDirectory` revokes that certificate, unless
+    // it is told that the loop above has already done so.
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(directoryEntry));
     await (
       await import("./fleet-remove.js")
@@ -93,7 +97,7 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
 
 /** Removes a worker together with its rows. Any other host, or a worker with `--keep-rows`, is only evicted. */
 async function removeOne({ name, cluster, nodes, client, machines }: Host, flags: RemoveFlags): Promise<Removed> {
-  const deletesRows = machines !== undefined && flags.keepRows !== true; // Only a worker has a count of `machines`.
+  const deletesRows = machines !== undefined && flags.keepRows !== true;
   if (client !== undefined && deletesRows) {
     const route = flags.former === true ? API.removeFormerHosts : API.removeWorker;
     return client.call(route, { path: { name }, timeoutMs: REMOVE_TIMEOUT_MS });

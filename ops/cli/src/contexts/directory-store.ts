@@ -1,6 +1,7 @@
 /**
- * Reads the URL of the checkpoint store, and finds its key, in a directory that `patina fleet init` may have created.
- * The user may manage several fleets, so the directory counts only if it belongs to the fleet that the CLI is using.
+ * To open a fleet's checkpoint (backup) store, the CLI needs its URL and any key. Running agents report the URL, but
+ * never the key. This file looks for both in a local directory that `patina fleet init` may have created. The user may
+ * manage several fleets, so the directory counts only if it belongs to the fleet that the CLI is using.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +14,7 @@ import { directoryOf } from "./fleet-dir.js";
 export async function storeInDirectory(dir: string, fleet: Fleet): Promise<StoreLocation | undefined> {
   const keyPath = join(dir, "checkpoint-key.json");
   const keyFile = existsSync(keyPath) ? keyPath : undefined;
-  // Running agents report their store's URL themselves, so while all clusters are up, only a key is of interest.
+  // While all clusters are up, the URL is known, and only a key is of interest.
   const isWorthReading = keyFile !== undefined || isAnyClusterDown(fleet);
   if (!isWorthReading) return undefined;
 

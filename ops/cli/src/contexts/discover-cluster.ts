@@ -1,7 +1,7 @@
 /**
- * Asks agents about their own cluster, which is a region or the global tier. Fleet discovery does this once per
- * cluster, to learn its members, its checkpoint store and the routers' addresses. An `api` is an agent's URL, and the
- * `remembered` fleet is the one that the previous discovery saved.
+ * Given one agent's URL (its `api`), the CLI discovers the whole fleet, one cluster at a time. A cluster is a region or
+ * the global tier. This file asks a cluster's agents for its members, its checkpoint store and the routers' addresses.
+ * The `remembered` fleet, which the previous discovery saved, supplies more addresses to try.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, isUpFor } from "@patina/base";

@@ -1,7 +1,7 @@
 /**
- * Completes the discovery of a fleet, once `discover.ts` has queried the agent that the user named. It finds the
- * routers at the addresses that this agent gave, asks them which agent URLs each region has published, and asks each
- * region for its members. Where nobody responds, it uses the `remembered` fleet, which the previous discovery saved.
+ * A user names one agent, say in `iad`, and the CLI has to find the whole fleet. That agent has already described `iad`
+ * and listed the routers (the global index servers). This file asks the routers for the other regions' agent URLs, and
+ * each region for its members. Where nobody responds, it uses the `remembered` fleet from the previous discovery.
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
@@ -17,6 +17,7 @@ export async function discoverRemaining(
 ): Promise<Fleet> {
   const discoverCluster = async (name: string, apis: readonly string[]): Promise<Cluster> => {
     const cluster = queriedClusters.find((it) => it.name === name) ?? (await findCluster(name, apis, remembered));
+    // The responding agent may know some members only by node id, so look for them at the other known addresses.
     return withUnheard(cluster, apis, rememberedAgentsIn(remembered, name));
   };
   const [entryCluster] = queriedClusters;
@@ -36,7 +37,7 @@ export async function discoverRemaining(
   return {
     ...listAgents(global, regions),
     ...listStores([global, ...regions], entryCluster),
-    successors: successorsIn([global, ...regions]),
+    successors: fallbackStoresOf([global, ...regions]),
   };
 }
 
@@ -93,7 +94,7 @@ function listStores(
  * For each cluster that is down, lists the stores that running clusters use, since the fleet may have moved to one of
  * them.
  */
-function successorsIn(clusters: readonly Cluster[]): NonNullable<Fleet["successors"]> {
+function fallbackStoresOf(clusters: readonly Cluster[]): NonNullable<Fleet["successors"]> {
   const running = clusters.filter(({ respondingApi }) => respondingApi !== undefined);
   const down = clusters.filter(({ respondingApi }) => respondingApi === undefined);
   const storesInUse = new Set(running.flatMap(({ store }) => store ?? []));

@@ -1,7 +1,7 @@
 /**
- * Finds the addresses of a cluster's unheard members during fleet discovery. The agent that described the cluster knows
- * such a member's node id and name, but not its address. This happens if agents restarted from a restore during a
- * network partition. The addresses that the routers or the previous discovery know are probed for these node ids.
+ * The CLI learns a region's members by asking one agent, say `iad-1`. If `iad-1` has restarted from a restore during a
+ * network partition, it may know the name and node id of `iad-2`, but not its address. This file finds such "unheard"
+ * members by probing other addresses: those that the region has published, and those remembered from earlier commands.
  */
 import { printable } from "@patina/base";
 import { type FleetAgent, mapLimited } from "@patina/operator";

@@ -13,6 +13,7 @@ import { type OperationFlags, recorded } from "./operation.js";
 
 const COUNTDOWN_SECONDS = 10;
 
+// What Ctrl-C prints (through `onInterrupt`) before and after the command has begun to carry out its plan.
 const UNCHANGED = "Nothing was changed.";
 const UNDER_WAY =
   "Agents will finish the requests that they have received, which `patina events` shows. Run the command again to do the rest.";

@@ -12,7 +12,7 @@ import { FairShares } from "@patina/base";
 import { type Job, LookupTurns } from "./lookup-turns.js";
 import type { AddressRewriter } from "./own-name.js";
 
-/** Tells the scheduler in `lookup-turns.ts` which app a lookup is for, and how to prioritise it. */
+/** Tells the lookup queue which app a lookup is for, and how to prioritise it. */
 export interface LookupTurn {
   readonly app: string;
   /** Whether the name's previous lookup was slow. */

@@ -1,8 +1,8 @@
 /**
- * Schedules the host name lookups of `host-names.ts`, so that one app's unresolvable names cannot block other apps.
- * Only two lookups can run at once, they cannot be cancelled, and one that times out occupies its slot for many
- * seconds. Apps therefore take turns, each app runs one lookup at a time, and lookups that are likely to be slow may
- * use only one of the slots.
+ * The agent resolves the host names under which machines are registered. One app's unresolvable names could block all
+ * other apps, because only two lookups can run at once, they cannot be cancelled, and one that times out occupies its
+ * slot for many seconds. This scheduler therefore lets apps take turns. Each app runs one lookup at a time, and lookups
+ * that are likely to be slow may use only one of the slots.
  */
 
 /** Node.js runs at most this many lookups at once in the system's resolver. */

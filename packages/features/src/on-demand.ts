@@ -19,6 +19,7 @@ export function lazy<T>(make: () => Promise<T>): () => Promise<T> {
 
 export interface CatalogParts extends CatalogSource {
   readonly rules: EndpointRules;
+  /** How long an unreachable region's machines stay listed. */
   readonly keepMs: number;
   /** Registers a listener that is given the link to each region, now and whenever a region is added or removed. */
   readonly onRegion: (listener: Catalog["setRegion"]) => void;
@@ -62,9 +63,8 @@ function initialLoadWaiter(daemon: Daemon, catalog: Catalog): () => Promise<void
     for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += POLL_EVERY_MS) await delay(POLL_EVERY_MS);
   });
   return async () => {
-    // Do not start the wait while the agent is catching up with its cluster. The only deadline could pass during the
-    // catch-up, and no later request would wait for the catalog. An agent whose database rejects writes cannot catch
-    // up, so that agent starts the wait at once.
+    // There is only one wait, so do not use it up while the agent is still catching up with its cluster. An agent whose
+    // database rejects writes cannot catch up, so it has no reason to save the wait for later.
     const isCatchingUp = !daemon.hasSynced && !daemon.database.refusesWrites;
     return isCatchingUp ? undefined : waitOnce();
   };

@@ -1,6 +1,7 @@
 /**
- * Selects the regions whose machines a DNS name returns. `names.ts` reads a `Scope` from the name, uses `regionFilter`
- * to request the app's endpoint list, and converts that list with `machinesByRegion`.
+ * A DNS name selects regions as well as an app: `web.fra.internal` asks only for the machines in fra. That selection is
+ * the name's `Scope`. This file turns a scope into a filter for the app's endpoint list (`CallerList`), and reduces the
+ * resulting list to what DNS records need.
  */
 import { WEIGHTS } from "@patina/endpoints";
 import type { CallerList, Question } from "@patina/placement";
@@ -21,7 +22,7 @@ export interface RegionPlace extends RegionTargets {
   readonly isPassing: boolean;
 }
 
-/** Converts a scope into the region filter of `callerList`, in which undefined selects all regions. */
+/** Undefined selects all regions. */
 export function regionFilter(scope: Scope): Question["regions"] {
   if (typeof scope === "object") return [scope.region];
   return scope === "nearest" ? "first" : undefined;

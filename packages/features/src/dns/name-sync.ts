@@ -1,9 +1,8 @@
 /**
- * Tells the DNS thread which of its cached names it may serve. This class runs on the main thread. It collects updates,
- * and `flush` sends them. A name is in one of two states:
+ * The DNS server has its own thread, which answers from a cache of names such as `web.internal`. This class runs on the
+ * main thread, and keeps that cache correct. It collects updates, and `flush` sends them. A name has two states:
  *
- * - Current (after `confirm`): the DNS thread serves the name from its cache, until the name expires or its app
- *   changes.
+ * - Current (after `confirm`): the DNS thread serves the name by itself, until the name expires or `web` changes.
  * - Outdated (after `invalidate`): each query has to ask the main thread, which may be waiting for the disk. A
  *   background refresh therefore makes the name current again as soon as possible.
  */
@@ -51,9 +50,8 @@ export class NameSync {
   /** Marks a name as current, provided that it was resolved from the latest snapshots of its apps (`dependencies`). */
   confirm(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
-    // For a moment after a very large app changes, the view still returns the previous snapshot. A name that was
-    // resolved from that snapshot stays outdated. The waiting queries get its meaning, but later queries must ask
-    // again.
+    // For a moment after a very large app changes, the view still returns the previous snapshot. That is good enough
+    // for the queries that are waiting now, but must not be served from the cache afterwards.
     if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.invalidate(name);
     this.#refreshes.delete(name);
     this.#expiry.set(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));

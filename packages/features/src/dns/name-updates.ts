@@ -1,6 +1,7 @@
 /**
- * Collects what `name-sync.ts` has to tell the DNS thread, so that it can all be sent in one message. Several
- * updates of one name are merged: a name that is evicted and then added again, for example, is sent only as added.
+ * The DNS server has its own thread, which answers from a cache of names that the main thread fills. This class
+ * collects the main thread's updates, so that they can all be sent in one message. Several updates of one name are
+ * merged: a name that is evicted and then added again, for example, is sent only as added.
  */
 import type { NameState, SentMeaning, ToDnsThread } from "./protocol.js";
 import type { Bytes } from "./wire.js";

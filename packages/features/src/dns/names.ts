@@ -1,7 +1,6 @@
 /**
  * Works out which machines a DNS name stands for. A name can be in the agent's own domain, as in `web.iad.internal`, or
  * in Consul's, as in `web.service.consul`. Each domain has its own naming scheme, and this file chooses between them.
- * `name-publisher.ts` calls it on the main thread.
  */
 import type { EndpointRules } from "@patina/endpoints";
 import type { AppSnapshot, View } from "@patina/view";

@@ -16,6 +16,10 @@ export interface NameQuestion extends Pick<Query, "name" | "lowerName"> {
   readonly labels: Labels;
 }
 
+/**
+ * `places` lists the app's machines by region. A name is `unknown` if a region that might have the app is unreachable,
+ * and `unsupported` if only Consul could resolve it.
+ */
 export type SentMeaning =
   | { readonly kind: "exists"; readonly app: string; readonly places: Places; readonly isConsulName: boolean }
   | { readonly kind: "absent" | "unknown" | "unsupported" };

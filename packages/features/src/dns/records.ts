@@ -1,5 +1,5 @@
 /**
- * Encodes the machines of one DNS name as A, AAAA and SRV records, from which `answers.ts` then picks those for each
+ * Encodes the machines of one DNS name as A, AAAA and SRV records, of which a selection is later copied into each
  * response. Each record type is encoded on its first query and cached. Machines may be registered by host name instead
  * of IP address, and the records are encoded again whenever such a name resolves to different addresses.
  *

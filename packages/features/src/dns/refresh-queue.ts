@@ -1,7 +1,7 @@
 /**
- * A queue of background work that may use only a fixed fraction of the thread's time. `refresh-scheduler.ts` uses it to
- * refresh outdated DNS names without delaying writes. It works like a token bucket: with a share of 0.1, for example,
- * 10 ms of work uses up the budget of 100 ms.
+ * A queue of background work that may use only a fixed fraction of the thread's time, so that refreshing cached DNS
+ * names does not delay writes. It works like a token bucket: with a share of 0.1, for example, 10 ms of work uses up
+ * the budget of 100 ms.
  */
 
 export interface RefreshBudget {

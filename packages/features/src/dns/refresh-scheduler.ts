@@ -1,6 +1,7 @@
 /**
- * Decides when outdated DNS names are resolved again (refreshed), so that this work does not hold up the main thread's
- * writes. The names wait in two queues, which both work in short steps:
+ * When an app changes, the main thread must resolve its DNS names again ("refresh" them) for the DNS thread's cache.
+ * This class paces that work, so that it does not hold up writes. The names wait in two queues, which both work in
+ * short steps:
  *
  * - Names of small apps are refreshed during a flush, in which the main thread sends its updates to the DNS thread. A
  *   flush follows each change, and happens at least once a second.

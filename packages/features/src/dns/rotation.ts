@@ -13,7 +13,7 @@ export const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TY
 /** Advances one of a name's `counters`: four for UDP and then four for TCP, in the order of `ROTATED_TYPES`. */
 export function nextTurn(counters: number[], typeIndex: number, transport: Transport, answers: Answers): number {
   const counterIndex = transport === "datagram" ? typeIndex : ROTATED_TYPES.length + typeIndex;
-  const turn = counters[counterIndex] ?? answers.firstTurn();
+  const turn = counters[counterIndex] ?? answers.firstTurn(); // A new counter starts at a random number.
   counters[counterIndex] = turn + 1;
   return turn;
 }

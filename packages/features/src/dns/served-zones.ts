@@ -1,6 +1,6 @@
 /**
  * The DNS server's two zones: the agent's own domain, as in `web.internal`, and `consul`, as in `web.service.consul`.
- * This file finds a query's zone for `responder.ts`, and directly answers the names that do not refer to an app.
+ * This file finds a query's zone, and directly answers the names that do not refer to an app.
  */
 import { CONSUL_DOMAIN } from "@patina/endpoints";
 import type { HostNames } from "../host-names.js";

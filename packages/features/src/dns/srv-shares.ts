@@ -45,6 +45,7 @@ function divideShare(
   recordCount = 0,
   regionShare = 1,
 ): { service: Service; share: number }[] {
+  // The fractions follow the machines' weights, and add up to 1.
   const picked = pickRepresentatives(services, recordCount);
   return picked.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));
 }

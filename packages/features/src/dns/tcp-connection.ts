@@ -1,5 +1,5 @@
 /**
- * Serves one TCP connection of the DNS server, on which each message is preceded by a two-byte length. `dns-server.ts`
+ * Serves one TCP connection of the DNS server, on which each message is preceded by a two-byte length. `onMessage`
  * answers the messages, and may hold a query until it has the data. The connection is closed when it is idle or the
  * client has closed its side, but not while one of its queries is held.
  */

@@ -1,13 +1,13 @@
 /**
  * Tells the main thread which DNS names clients are still querying. The DNS thread serves cached names by itself, so
- * without these reports the main thread would consider even a busy name idle, and evict it. `known-names.ts` notes each
- * cache hit here, and a report lists each name once.
+ * without these reports the main thread would consider even a busy name idle, and evict it. Each cache hit is noted
+ * here, and a report lists each name once.
  */
 import type { ToMainThread } from "./protocol.js";
 import type { Bytes } from "./wire.js";
 
 /**
- * Names in use are reported after this much time or this many new questions. That is well before the main thread would
+ * Names in use are reported after this much time or this many cache misses. That is well before the main thread would
  * evict them, either as idle or to make room for a flood of new names.
  */
 const REPORT_USE_EVERY = { ms: 5000, questions: 500 };

@@ -46,7 +46,10 @@ export class HostClaims {
     this.#reservations.set(address, { node, name, address });
   }
 
-  /** Lists all hosts that are using a name or an address, except for the applicant's own earlier reservation. */
+  /**
+   * Lists all hosts that are using a name or an address, except for the applicant's own earlier reservation.
+   * `fleet.machines` is the operator's list of hosts, which keep their names and addresses even while they are down.
+   */
   holders(fleet: Fleet, applicantAddress?: string): Holder[] {
     const { database, agent, config } = this.#daemon;
     const nameByNode = database.workers.all();

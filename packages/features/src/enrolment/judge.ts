@@ -1,7 +1,6 @@
 /**
- * The checks that decide whether a host may enrol in a region with a join token, or renew its certificate. `signer.ts`
- * gathers the facts and calls these functions before it issues a certificate. Each check throws an error whose hint
- * tells the operator what to do.
+ * The checks that decide whether a host may enrol in a region with a join token, or renew its certificate. Each check
+ * throws an error whose hint tells the operator what to do.
  *
  * A region has two kinds of CA: the operator's CA signs join tokens, and the signers' CA signs the certificates of
  * enrolled hosts. A signer is an agent that issues those certificates. Hosts can also be added without a signer, by

@@ -1,6 +1,6 @@
 /**
- * Fetches an enrolled host's current certificate and keys from a signer (a worker that issues certificates), and stores
- * them. `renewer.ts` decides when such a round runs. A round tries these signers until one succeeds:
+ * A host that has enrolled with a join token must regularly fetch its current certificate and gossip keys from a signer
+ * (a worker that issues certificates). This file runs one such round, which tries these signers until one succeeds:
  *
  * 1. those that this agent sees running, and then those that were saved with the certificate;
  * 2. if the certificate has expired, those that other members of the region know.
@@ -105,8 +105,8 @@ export class RenewalRounds {
       url,
       path: API.renew.path,
       region,
-      // A signer must have a certificate from the operator's CA, because any enrolled host has one from the signers'
-      // CA.
+      // A region has two CAs: the operator's, and the one with which signers certify enrolled hosts. Trust only the
+      // operator's here, or any enrolled host could pose as a signer.
       authorityKeys: authoritiesIn(credentials).flatMap((each) => (isSignersAuthority(each) ? [] : each.publicKey)),
       isRevoked: (signer) => access.revocations.has(hostId(region, signer)),
       identity: credentials,

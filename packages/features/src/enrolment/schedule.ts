@@ -1,7 +1,7 @@
 /**
- * The timing rules for the certificates of enrolled hosts. A signer (`signer.ts`) uses them to decide how long a
- * certificate is valid, and when to replace it. An enrolled host (`renewer.ts`) uses them to decide how long to pause
- * between its requests to a signer.
+ * A host that has enrolled with a join token polls a signer (a worker that issues certificates) for its current
+ * certificate and keys. These are the timing rules of both sides: how long a certificate is valid, when the signer
+ * replaces it, and how long the host pauses between its requests.
  */
 import type { Validity } from "@patina/security";
 

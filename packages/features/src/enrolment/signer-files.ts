@@ -1,7 +1,7 @@
 /**
  * Reads the files of a signer, which is a worker that issues certificates to new hosts: the CA with which it signs, the
  * fleet file with the operator's list of hosts (`machines`), and the keys that it hands out with each certificate.
- * `signer.ts` reads them again for every request.
+ * They are read again for every request.
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -40,7 +40,7 @@ interface Files {
 }
 
 /**
- * Reads the signer's files in the reverse of the order in which `join` writes them. During a rotation, a host
+ * Reads the signer's files in the reverse of the order in which `patina join` writes them. During a rotation, a host
  * therefore never gets a new keyring together with old CAs.
  */
 export async function readSignerFiles(daemon: Daemon, paths: Paths): Promise<Files> {

@@ -1,8 +1,8 @@
 /**
  * Implements a signer, which is a worker that issues certificates to the other hosts of its region. A new host enrols
  * by sending an application with a join token, and gets a certificate, the region's keys and the fleet's settings. It
- * later renews by presenting that certificate. The admission rules are in `judge.ts`. A signer keeps no lasting records
- * of hosts, so any of a region's signers can serve any request.
+ * later renews by presenting that certificate. A signer keeps no lasting records of hosts, so any of a region's signers
+ * can serve any request.
  */
 import { type KeyObject, X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
@@ -76,12 +76,10 @@ export class Signer {
     this.#acceptToken(token, from, trust);
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
-    // Collect the IPs that count as the applicant's own: the IP of its connection, and the IPs of the requested address
-    // if the applicant may claim that address.
+    // A host that boots from a cloned disk sends the original's node id and address. Detect that before `checkAddress`,
+    // whose error would be less helpful. The applicant is a clone if its node is running at an IP that is not its own,
+    // and the requested address counts as its own only if it may claim that address.
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
-    // If a host at any other IP runs with the same node id, the applicant is a clone of that host's disk. A clone also
-    // requests the original's address, so `checkAddress` would reject it with a less helpful error. Check for a clone
-    // first.
     await this.#claims.checkNoCopy(node, applicantIps);
     checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);

@@ -1,7 +1,7 @@
 /**
  * Builds the responses of a worker's history routes: an app's changes within a time range, and its machines at a past
- * moment. Both come from the journal, the agent's local record of machine changes (`journal.ts`). Each response also
- * states its coverage: when the journal begins, and the gaps in which the agent was not recording.
+ * moment. Both come from the journal, the agent's local record of machine changes. Each response also states its
+ * coverage: when the journal begins, and the gaps in which the agent was not recording.
  */
 import { changeBetween, type History, type HistoryCoverage, type PastMachines } from "@patina/endpoints";
 import { Slices } from "@patina/system";

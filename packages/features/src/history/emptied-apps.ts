@@ -11,6 +11,7 @@ import { EndpointLosses, type Loss } from "./endpoint-losses.js";
 import type { HistoryJournal } from "./journal.js";
 
 export interface EmptiedOptions {
+  /** The `state` that a machine needs to be an endpoint. Undefined if any state will do. */
   readonly startedState: string | undefined;
   /** Whether any client is subscribed to the app. */
   readonly isInDemand: (app: string) => boolean;

@@ -1,7 +1,7 @@
 /**
  * Adds the API route that lists this region's "emptied" apps, which are those that have just lost their last endpoint.
- * `patina status` and the dashboard show them. The list is derived from the agent's history of machine changes (see
- * `emptied-apps.ts`), and the response says why it may be incomplete, for example because the history is behind.
+ * `patina status` and the dashboard show them. The list is derived from the agent's history of machine changes, and the
+ * response says why it may be incomplete, for example because the history is behind.
  */
 import { serve } from "@patina/api";
 import { safeWallMsOf } from "@patina/base";

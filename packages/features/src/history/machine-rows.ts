@@ -1,7 +1,7 @@
 /**
- * Reads machine rows from the agent's replica for the history recorder (`recorder.ts`). It selects only what the
- * history keeps: each machine's app, state, worker, address and timestamp. Users define their own tables, so the
- * queries are generated from the current schema.
+ * Each agent can keep a history of which machines ran where. This file reads what that history needs from the agent's
+ * database: each machine's app, state, worker, address and timestamp (`_patina_hlc`). Users define their own tables, so
+ * the queries are generated from the current schema.
  */
 import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";

@@ -1,6 +1,6 @@
 /**
  * The HTTP routes for an app's history and for the timeline of recent events. This file only parses the parameters and
- * encodes the responses. `feature.ts` supplies the data: a worker reads its local journal of machine changes, and a
+ * encodes the responses. The caller supplies the data: a worker reads its local journal of machine changes, and a
  * router merges the responses of all regions.
  */
 import { serve } from "@patina/api";

@@ -1,6 +1,6 @@
 /**
  * Copies machine rows from the agent's replica to the journal, the local history file, which records any difference
- * from a row's last state. The recorder (`recorder.ts`) calls `copyBatch` repeatedly. Rows are found in two ways:
+ * from a row's last state. Each call of `copyBatch` does a small part of the work. Rows are found in two ways:
  *
  * - The queue holds the keys of rows that the agent has reported as changed. This is the usual way.
  * - A scan goes through all rows, a page per batch, to find changes that were never queued. One is needed if rows

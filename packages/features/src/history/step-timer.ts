@@ -1,6 +1,6 @@
 /**
- * Schedules the next step of the history recorder (`recorder.ts`), which works in small steps so that it does not hold
- * up the agent. At most one step is pending: scheduling a step replaces the one that was scheduled before.
+ * The history of machine changes is recorded in small steps, so that it does not hold up the agent. This class
+ * schedules the next step. At most one step is pending: scheduling a step replaces the one that was scheduled before.
  */
 import { yieldUntilIdle } from "@patina/system";
 

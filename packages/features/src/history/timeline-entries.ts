@@ -1,5 +1,5 @@
 /**
- * Turns outages and machine changes into readable entries for the timeline (`timeline.ts`). Changes to one app that are
+ * Turns outages and machine changes into readable entries for the fleet's timeline. Changes to one app that are
  * close together, such as a deployment, are summarised as one entry, called a burst. The texts contain durations but no
  * clock times, because the readers may be in any time zone.
  */

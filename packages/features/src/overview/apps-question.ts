@@ -1,6 +1,6 @@
 /**
  * Parses and validates the query parameters of `GET /v1/overview/apps`, the route that lists the fleet's apps with
- * their health. The parameters filter, sort and paginate the list, which `fleet-apps.ts` then builds.
+ * their health. The parameters filter, sort and paginate the list.
  */
 import { AppError } from "@patina/base";
 import { HEALTH_FILTERS, HEALTH_PAGE_MAX } from "@patina/contract";

@@ -129,6 +129,7 @@ export class FleetApps {
     const degraded = { tally: new AppTally(), names: [] as string[] };
     await forEachInBatches([...names].sort(), (app) => {
       const regions = this.#regionsWithCauses(app, causes);
+      // An uncounted region may well be serving the app, so missing data never makes an app `down`.
       const health = appStateOf(regions, uncounted);
       if (health !== "down" && health !== "degraded") return;
       const group = health === "down" ? down : degraded;

@@ -31,6 +31,7 @@ export interface Emptied {
 }
 
 interface Parts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
+  /** Whether the region is unreachable. */
   readonly isSilent: (region: string) => Promise<boolean>;
   readonly view: Pick<View, "isFollowed">;
 }

@@ -1,7 +1,7 @@
 /**
- * Defines `FleetSource`, from which the overview feature learns the fleet's regions and apps. It has two
- * implementations, so that the same routes work with and without routers. `router-source.ts` reads a router's global
- * index, and `standalone-source.ts` reads the tables of a worker whose region is the whole fleet.
+ * Defines `FleetSource`, from which the dashboard and `patina status` learn the fleet's regions and apps. Normally a
+ * router (a global index server) implements it. In a fleet with one region and no routers, a worker does so from its
+ * own tables.
  */
 import type { AppPlace } from "@patina/health";
 import type { GlobalContext } from "../context.js";
@@ -13,9 +13,11 @@ export interface AppMap {
   appsIn(region: string): number;
   /** Returns the next `count` app names after `after`, in sorted order. */
   appsAfter(after: string, count: number): readonly string[];
+  /** Returns the app's regions, each with the `class` `serving` or `standby`. */
   lookup(app: string): readonly Pick<AppPlace, "region" | "class">[];
 }
 
+/** Of the inherited fields, `agents` sends requests to a region, and `index` says whether `map` has fully loaded. */
 export interface FleetSource extends Pick<GlobalContext, "regions" | "agents" | "index"> {
   readonly map: AppMap;
   /** The regions whose apps are in the map. */
@@ -24,5 +26,6 @@ export interface FleetSource extends Pick<GlobalContext, "regions" | "agents" | 
   readonly knownStateOf: (
     region: string,
   ) => Pick<RegionOverview, "generation" | "location" | "grade" | "heardAgeMs" | "standalone">;
+  /** Reports the health of the routers themselves. */
   readonly routers: () => Promise<ClusterReport>;
 }

@@ -1,7 +1,7 @@
 /**
- * Assembles the documents about the fleet, a region or a worker that the dashboard and `patina status` read through
- * `fleet-routes.ts`. It combines what this agent knows by itself, such as each region's number of apps, with cached
- * health reports from the regions. An unreachable region is shown with its last report, and the reason as `failure`.
+ * Assembles the documents about the fleet, a region or a worker that the dashboard and `patina status` read. It
+ * combines what this agent knows by itself, such as each region's number of apps, with cached health reports from the
+ * regions. An unreachable region is shown with its last report, and the reason as `failure`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";

@@ -1,7 +1,9 @@
 /**
  * Sets up the two things that an agent can report about its own cluster: the state of its members, and its restore
- * points. The code for both is loaded on the first request. This file also tracks which members' replicas differ from
- * this agent's, and raises the finding `differing-copies`.
+ * points (backups). The code for both is loaded on the first request.
+ *
+ * Members that have received the same changes should have the same rows, and compare them to make sure. This file also
+ * remembers the members whose rows differ from this agent's, and raises the health warning `differing-copies`.
  */
 import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";

@@ -1,7 +1,7 @@
 /**
  * Remembers whether each running member of the cluster is ready, and which problems it reports. A cluster may have
- * 5,000 members, so each round polls only the next few. There is no timer: `cluster-reporter.ts` calls `pollIfDue` for
- * each report, so nothing is polled while nobody is looking.
+ * 5,000 members, so each round polls only the next few. There is no timer: `pollIfDue` is called for each requested
+ * health report, so nothing is polled while nobody is looking.
  */
 import { PatinaClient } from "@patina/api";
 import type { Answer, API } from "@patina/contract";
@@ -30,7 +30,8 @@ export class ReadinessPoller {
     const batch = [...running].slice(this.#pollOffset, this.#pollOffset + ASKED_PER_ROUND);
     this.#pollOffset += ASKED_PER_ROUND;
     for (const [node, api] of batch) {
-      // Finding out the version may cost a second request, so only an unsupported one is checked again.
+      // Old agents omit their release from the response, and finding it out costs a second request. Passing the known
+      // version saves that request. An unsupported version is not passed, so that an upgrade is noticed.
       const { version = "" } = this.byNode.get(node) ?? {};
       new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness(isSupported(version) ? version : undefined).then(
         (readiness) => this.byNode.set(node, readiness),

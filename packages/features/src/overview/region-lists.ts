@@ -1,11 +1,12 @@
 /**
- * Shared limits for `fleet-apps.ts` and `fleet-emptied.ts`, which both collect lists of apps from all regions. Those
- * lists can be very long, so this file also has loops that process them in batches and let the agent serve lookups
- * in between.
+ * The dashboard and `patina status` count the fleet's unhealthy apps by collecting a list from every region. This file
+ * has the limits of that work. The lists can be very long, so it also has loops that process them in batches, and let
+ * the agent serve lookups in between (`slices.next()`).
  */
 import { Slices } from "@patina/system";
 import type { AppMap } from "./fleet-source.js";
 
+/** The shortest interval between two requests for a region's list. */
 export const COUNT_EVERY_MS = 1000;
 /**
  * How long to wait for a region. After that, its previous list is used if it is newer than `RECENT_MS`, and otherwise
@@ -13,6 +14,7 @@ export const COUNT_EVERY_MS = 1000;
  */
 export const REGION_PATIENCE_MS = 1300;
 export const RECENT_MS = 10_000;
+/** The most regions whose lists are cached. */
 export const REGIONS_MAX = 1000;
 /** How many apps are processed before other work may run. */
 const APPS_PER_BATCH = 500;

@@ -23,6 +23,7 @@ export type ReportDetail = "summary" | "with-workers";
 
 export class RegionReports {
   readonly #source: FleetSource;
+  /** A `Latest` keeps a request's last result. Its `refresh(ms)` asks again if that is due, and waits at most `ms`. */
   readonly #reports = new LRUCache<string, Latest<ClusterReport>>({ max: KEPT_MAX });
 
   constructor(source: FleetSource) {

@@ -51,6 +51,7 @@ export class RestorePointReader {
   }
 
   async preview(cluster: string, id: string): Promise<Omit<RestorePreview, "beyond">> {
+    // A restore downloads a base and the deltas that lead from it to this checkpoint.
     const chain = await readChain(this.#open(), cluster, id);
     const sum = (field: "bytes" | "stored"): number =>
       chain.flatMap(({ content }) => content.chunks).reduce((total, chunk) => total + chunk[field], 0);

@@ -1,7 +1,7 @@
 /**
- * Provides the overview feature, which serves the dashboard and `patina status`, with a router's knowledge of the
- * fleet. Regions and apps come from the router's in-memory copy of the global index (`rib`), whose `fib` maps each app
- * to its regions. `standalone-source.ts` is the equivalent for a fleet without routers.
+ * Supplies the dashboard and `patina status` with what a router (a global index server) knows about the fleet. `rib` is
+ * the router's in-memory index: `rib.regions` has each region's last heartbeat, and `rib.fib` maps each app to its
+ * regions. `ownOverview` reports on the cluster of routers itself.
  */
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow } from "@patina/system";
@@ -19,12 +19,13 @@ export function routerSource({ rib, regions, agents, index }: GlobalContext, own
     knownStateOf(region) {
       const state = rib.regions.get(region);
       const { generation = 0, location = null } = state ?? {};
+      // The grade is `fresh`, `stale` or `expired`, according to the heartbeat's age.
       const { grade, ageMs } = gradeOf(state, systemNow(), defaultRouterConfig);
       return { generation, location, grade, heardAgeMs: state === undefined ? null : Math.round(ageMs) };
     },
     async routers() {
       const reporter = await ownOverview.reporter();
-      return { ...reporter.report(false), events: reporter.events() };
+      return { ...reporter.report(false), events: reporter.events() }; // `false` asks only for the summary.
     },
   };
 }

@@ -39,6 +39,7 @@ export function standaloneSource(
         );
       },
     },
+    // A router grades a region by the age of its last heartbeat. Without routers, there is no heartbeat to be late.
     knownStateOf: () => ({
       generation,
       location: ownRegion.location ?? null,

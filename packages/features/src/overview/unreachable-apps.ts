@@ -1,7 +1,7 @@
 /**
- * Lists the unhealthy apps of regions that cannot be asked, for `fleet-apps.ts`. Every app that an unreachable region
- * was serving counts as unhealthy there, with the cause `region-lost`. The global index maps apps to regions, so
- * finding a region's apps takes a scan of all apps, whose result is cached.
+ * The dashboard and `patina status` ask each region for its unhealthy apps. An unreachable region cannot answer, so
+ * every app that it was serving counts as unhealthy there, with the cause `region-lost`. The global index (`map`) lists
+ * regions by app, so finding a region's apps takes a scan of all apps, whose result is cached.
  */
 import { UNHEALTHY_APPS_MAX } from "@patina/contract";
 import { LRUCache } from "lru-cache";

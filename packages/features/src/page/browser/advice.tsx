@@ -1,7 +1,6 @@
 /**
  * Renders the text of one finding, which is a problem or warning that `patina status` also reports: what happened, its
- * effect on traffic, the next step, and links to the affected apps and the runbook. `verdict.tsx` arranges the
- * findings.
+ * effect on traffic, the next step, and links to the affected apps and the runbook.
  */
 import { type Finding, nextStepOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";

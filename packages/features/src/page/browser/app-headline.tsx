@@ -15,6 +15,7 @@ const REGIONS_NAMED_MAX = 4;
 
 export function AppHeadline(props: {
   app: string;
+  /** The app's regions and endpoints. `missing` lists the regions that have not responded. */
   answer: PlacementAnswer;
   /** The app's overall health, with a `cause` for each region in which it is unhealthy. */
   appHealth: AppHealthPage["apps"][number] | undefined;

@@ -37,6 +37,7 @@ export function workerCount(report: ClusterReport | null): number {
   return Object.values(report?.workers ?? {}).reduce((sum, some) => sum + some, 0);
 }
 
+/** Returns the problems and warnings ("findings") that `patina status` would report for the region. */
 export function regionFindings(region: RegionOverview): Finding[] {
   return judgeFleet({ clusters: [factsOfRegion(region)] });
 }

@@ -1,6 +1,10 @@
 /**
- * Makes the rows of the `machines` table match one source of services, such as Docker. For example, a running container
- * whose HTTP check fails gets a row with the state `stopped`. `Registrar` calls `pass` after every change.
+ * The registrar (`patina register`) keeps one row in the `machines` table for each service on its host. This class
+ * makes those rows match one source of services, such as Docker, in a pass after every change. For example, a running
+ * container whose HTTP check fails gets a row with the state `stopped`.
+ *
+ * The registrar also holds a lease at the host's agent. If the registrar dies, the lease expires, and the rows count as
+ * unhealthy. Each renewal carries a report of failing checks and other problems.
  */
 import { FAILING_TAG, formatAddress } from "@patina/endpoints";
 import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
@@ -20,7 +24,6 @@ export interface RowSyncOptions {
   /** The source's rows as they were when the registrar started. */
   readonly earlier: StoredRows;
   readonly health: HealthChecks;
-  /** The heartbeat that tells the agent that the rows are current. It carries a report of failures and problems. */
   readonly lease: Lease;
   readonly worker: WorkerLocation;
   /** If true, a check with the status `warning` stops its service. */
@@ -76,9 +79,8 @@ export class RowSync {
       ...this.#lastWriteProblems,
     ];
 
-    // 3. Write the rows that differ. `write` calls `takeLease` after correcting the existing rows, but before adding
-    // new rows. If the registrar added a row first and then died, no lease would expire, and the row would stay healthy
-    // forever.
+    // 3. Correct the existing rows, take the lease, and then add the new rows. An earlier lease would cover wrong rows.
+    // With a later lease, a crash could leave a new row that has no lease to expire, and stays healthy forever.
     const takeLease = async (): Promise<void> => lease.take(leaseReportOf(failing, currentProblems()));
     this.#lastWriteProblems = await rows.write(wantedRows, say, takeLease);
 

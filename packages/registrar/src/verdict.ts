@@ -87,9 +87,8 @@ export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredServi
   // failed, as Kubernetes does for a pod, believe the source.
   const { isFailing: hasFailedAtSource, state: stateAtSource = "started" } = atSource;
   if (hasFailedAtSource !== undefined) return hasFailedAtSource;
-  // If the source has stopped the service, the stop is no failure. If the source says `started`, this is the
-  // `staysStopped` case above: the service was stopped before the restart, and counts as failing until its checks
-  // finish.
+  // Two cases remain. A container that has exited is no failure. A container that runs is stopped here only because it
+  // was stopped before the registrar's restart, and it counts as failing until its checks have finished.
   return stateAtSource === "started";
 }
 

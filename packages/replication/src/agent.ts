@@ -187,13 +187,14 @@ export class Agent {
     return this.#joining.isWaiting;
   }
 
-  /** Handles the replica's event that it has caught up with a peer. Drops the event if the peer may have been empty. */
+  /**
+   * Handles the replica's event that it has caught up with a peer. Two empty agents are in sync from the start, so a
+   * joining agent drops the event until it sees the cluster's data: a member table that lists the live members.
+   */
   #onSynced(syncedEvent: Effect): Effect[] {
-    // Two empty agents are in sync from the start, so a sync alone proves nothing. Joining ends only if the replicated
-    // member table now lists the live members, which shows that the cluster's data has arrived.
-    this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-    // If the agent is still joining, the table has failed that test. The exception is `clusterMayExist`, which keeps
-    // the agent joining whatever the table lists. In that case, record the sync for when joining ends.
+    this.#joining.onSynced(() => [...this.#peers.up().keys()]); // Ends joining if the table lists these members.
+    // While the global index lists unknown agents in this region (`clusterMayExist`), the agent keeps joining whatever
+    // the table lists. The sync is then recorded, and takes effect when joining ends.
     const mayHaveSyncedWithEmptyPeer = this.isJoining && !this.#joining.clusterMayExist;
     if (mayHaveSyncedWithEmptyPeer) return [];
     this.#hasSynced = true;

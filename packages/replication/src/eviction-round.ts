@@ -1,6 +1,10 @@
 /**
- * Runs one round of the periodic check for members that are down. This file gathers the evidence. The replica then
- * records departures in the member table, and evicts the members that have been down for too long.
+ * Periodically gathers the evidence from which an agent decides that another member is down. The replica then records
+ * that in the member table, and eventually evicts the member. A member can be down in two ways:
+ *
+ * - It has stopped responding to the failure detector's probes.
+ * - It responds to probes, but nobody can connect to it, for example because its certificate has expired. A failed
+ *   connection may also be this agent's own fault, so its peers must confirm that they have no connection either.
  */
 import { coordinatorAmong, type NodeId, type Now } from "@patina/base";
 import type { AgentComponents } from "./agent-components.js";
@@ -14,28 +18,25 @@ export function runEvictionRound(
   now: Now,
 ): { questions: readonly Effect[]; replicaEffects: readonly ReplicaEffect[] } {
   const { node: self, delivery, peers, streams, reachability, replica } = components;
-  // A member that failure detection reports as up still counts as down if nobody has a connection to it. A large
-  // cluster (`isRelayed`) skips this connection check, because its members do not all connect to each other.
-  const membersToCheck = delivery.isRelayed ? [] : [...peers.up().keys()];
-  const seen = observeMembers(components, membersToCheck, now);
+  // In a large cluster (`isRelayed`), members do not all connect to each other, so a missing connection means nothing.
+  const expectedPeers = delivery.isRelayed ? [] : [...peers.up().keys()];
+  const seen = observeMembers(components, expectedPeers, now);
   // Among this agent and its connected peers, only the member with the lowest id sends questions.
   const hasLowestId = coordinatorAmong(self, streams.reachable()) === self;
-  const questions = hasLowestId ? reachability.ask(membersToCheck) : [];
+  const questions = hasLowestId ? reachability.ask(expectedPeers) : [];
   return { questions, replicaEffects: replica.updateMemberTable(seen, now) };
 }
 
-function observeMembers(components: AgentComponents, membersToCheck: readonly NodeId[], now: Now): MembersSeen {
+function observeMembers(components: AgentComponents, expectedPeers: readonly NodeId[], now: Now): MembersSeen {
   const { peers, reachability, freshnessMonitor } = components;
   const lastHeardMsByLiveMember = peers.lastHeardOfLive(now);
   // Presume that a member is down if this agent has no connection to it, and no peer has reported one so far.
-  for (const node of reachability.unreached(membersToCheck)) lastHeardMsByLiveMember.delete(node);
+  for (const node of reachability.unreached(expectedPeers)) lastHeardMsByLiveMember.delete(node);
   return {
     // The live members. Every other member is presumed down.
     heardOf: lastHeardMsByLiveMember,
-    // Whether a member that is presumed down is certainly down. For a member outside `membersToCheck`, the presumption
-    // came from failure detection, which is enough. For a member that failed the connection check, every peer must have
-    // replied that it has no connection either.
-    isGone: (node) => !membersToCheck.includes(node) || reachability.isUnreachedByAll(node),
+    // Confirms the presumption. Failed probes need no confirmation, but a missing connection needs that of every peer.
+    isGone: (node) => !expectedPeers.includes(node) || reachability.isUnreachedByAll(node),
     isMissed: (node) => peers.isMissed(node), // Still live, but suspected or disconnected.
     stateOf: (node) => peers.member(node)?.state,
     returned: freshnessMonitor.returnedMembers, // Seen running since their departure was recorded.

@@ -1,10 +1,11 @@
 /**
- * Describes the members that the database records as departed, because they died or shut down. Such a member may have
- * come back since. To help the caller detect a return, each description has:
+ * When a member dies or shuts down, the cluster records its departure, and stops counting it towards majorities. If the
+ * member comes back, it must count again at once, even before it has withdrawn that record. This file gathers the facts
+ * from which the caller detects such a return:
  *
  * - `hlc`: the timestamp of the departure record;
  * - `ranAtMs`: the latest time at which the member is known to have been running;
- * - `isGone`: whether the member is certainly not running now.
+ * - `isGone`: whether the member is not running now, so that the record is right even if it was back for a while.
  */
 import type { NodeId } from "@patina/base";
 import type { PeerSelection } from "../peer-selection.js";
@@ -13,7 +14,7 @@ import type { DepartedMember } from "./returned-members.js";
 import type { Freshness } from "./verdict.js";
 import type { Watermark } from "./watermark.js";
 
-/** Returns a description of each departed member in `watermarks`, unless it has been evicted from the cluster. */
+/** `watermarks` has this agent's measurement of each member's replication lag. Evicted members are left out. */
 export function describeDepartedMembers(
   { database, peers }: { readonly database: DatabasePort; readonly peers: PeerSelection },
   watermarks: ReadonlyMap<NodeId, Watermark>,

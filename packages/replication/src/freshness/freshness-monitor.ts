@@ -1,12 +1,13 @@
 /**
- * Measures how out of date this agent's replica may be. In rounds of one second, the monitor asks some members for
- * their latest transaction number (their "mark"). It returns messages, timers and events as effects, and does no I/O.
+ * Measures how out of date this agent's replica may be, so that lookups can report the age of their data. Failure
+ * detection cannot tell: behind a tunnel with a wrong MTU, its small probes succeed while no row arrives.
  *
+ * In rounds of one second, the agent therefore asks some members for their latest transaction number (their "mark").
  * For example, `b` is asked at 10 s, and responds "42". Once transaction 42 is here, this replica has all that `b`
  * wrote before 10 s, so the "watermark" of `b` advances to 10 s. If the response or the transaction is overdue, `b` is
- * "late". A replica that is behind as a whole is "stale".
+ * "late". If most members are late, or this agent fails to fetch writes that others have, the whole replica is "stale".
  *
- * See ops/decisions/0062-measure-freshness-by-replication.md for the reasons.
+ * The class does no I/O, and returns its messages, timers and events as effects.
  */
 import { hlcToMs, type NodeId, type Now } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -100,7 +101,8 @@ export class FreshnessMonitor {
 
     // 3. Judge all members, and publish which are late.
     const events = this.#evaluator.evaluate("all", nowMs);
-    // A new member starts with an assumed watermark. Unless the replica is stale, keep that time a few rounds ago.
+    // A member that has not been measured yet is assumed to lag by a few rounds. If the replica is stale, it may be far
+    // behind that member too, so the assumed watermark stops advancing.
     if (this.freshness.staleSinceMs === undefined) updateInitialWatermark(this.#members, nowMs, roundLengthMs);
     return [...requests, ...events, this.#scheduleRound()];
   }

@@ -1,9 +1,12 @@
 /**
- * Works out how far this replica lags behind the other members, and publishes the result. A member is "late"
- * if this replica is behind on that member's writes. The replica is "stale" if it is behind as a whole.
+ * Decides whether replication lag concerns single members or this whole replica, and publishes the result.
  *
- * The input is a watermark for each member: the time up to which this replica has all that member's writes
- * (`currentAtMs`). `FreshnessMonitor` measures these in rounds of about a second.
+ * In rounds of about a second, the agent measures a "watermark" for the other members: the time up to which it has all
+ * of a member's writes. Suppose that in a cluster of five, the watermark of `b` stops advancing. Then `b` is "late",
+ * and only its rows are in doubt. But if three members are late, or if `c` has the writes of `b` and this agent fails
+ * to fetch them, the fault is probably here, and the whole replica is "stale".
+ *
+ * In a large cluster, the agent is connected to only a sample of the members, and relies on their reports for the rest.
  */
 import type { NodeId } from "@patina/base";
 import type { Effect } from "../protocol.js";
@@ -15,9 +18,8 @@ import { isSignificantChange } from "./significant-change.js";
 import { FRESH, type Freshness, type LateMember, verdictOf } from "./verdict.js";
 
 /**
- * The safety factor for a large cluster, in which an agent asks only a sample of the members. Suppose that a partition
- * cuts off half of the cluster, but by chance only a third of the sample. Counting each late member double still
- * reveals the partition.
+ * A network partition may cut off half of a large cluster, but by chance only a third of the sample. Counting each late
+ * member double still reveals the partition.
  */
 const SAMPLE_MARGIN = 2;
 
@@ -43,15 +45,14 @@ export class LagEvaluator {
   }
 
   /**
-   * Finds the late members, judges the whole replica, and publishes the result. With the scope `already-late`, only the
-   * members that were late in the last result are measured again.
+   * Finds the late members, judges the whole replica, and publishes the result. Each round uses the scope `all`. When a
+   * response arrives between rounds, `already-late` rechecks only the late members, so that a recovery shows at once.
    */
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
-    // `otherVoters` are the members that count towards a majority. `directPeers` are those that are up and connected.
-    const { watermarks, askable: directPeers, counted: otherVoters } = this.#members;
+    // `otherMembers` includes those that are down. `directPeers` are up, and connected to this agent.
+    const { watermarks, askable: directPeers, counted: otherMembers } = this.#members;
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
-    // The replica is stale if most members are late, or if it has failed to fetch writes that a third member has.
-    const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#weightOfLatePeer() });
+    const verdict = verdictOf(late, { members: otherMembers.length + 1, weight: this.#membersPerLatePeer() });
     // Add what the peers report about their own replicas. A "stuck" replica is unable to catch up.
     const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
     const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
@@ -59,7 +60,7 @@ export class LagEvaluator {
   }
 
   /** Returns how many members each late peer stands for. If 20 of 100 members are asked, that is 5 times the margin. */
-  #weightOfLatePeer(): number {
+  #membersPerLatePeer(): number {
     const { peers, delivery } = this.#agent;
     const isLargeCluster = delivery.isRelayed;
     return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;

@@ -1,10 +1,9 @@
 /**
  * Stores the replication lags that other members have measured. In a large cluster, an agent measures only the members
- * that it has streams to, and learns from those how far behind the rest are.
+ * that it is connected to, and learns from those how far behind the rest are.
  *
- * `FreshnessMonitor` increases the reported age of endpoint lists for as long as such a report may still be true.
- * Taking traffic away from a lagging member needs firmer evidence, so that decision uses only the actual measurements
- * that are kept here.
+ * These reports can take traffic away from a lagging member, so they must be firm evidence. Only each peer's latest
+ * measurement counts, and several peers must agree.
  */
 import type { NodeId } from "@patina/base";
 

@@ -68,9 +68,9 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
     const isAwaitingMember = watermark.outstandingSinceMs !== undefined;
     if (!isAwaitingMember) continue;
 
-    // Suppose that a wrong MTU blocks data, but lets these small responses through. The peer falls behind (`isStale`),
-    // yet still passes on marks about idle members. Their versions arrived here long ago, so the marks would advance
-    // the watermarks although no data gets through. Skip such marks, because they would hide the fault.
+    // Suppose that a wrong MTU blocks rows, but lets these small responses through. The peer falls behind (`isStale`),
+    // yet can still say "`b` is at version 42". If `b` is idle, 42 arrived here long ago, so its watermark would keep
+    // advancing, and hide the fault. Such a mark therefore counts only if its version has yet to get through.
     const isThirdMember = node !== from;
     const isSecondHandFromStalePeer = frame.isStale && isThirdMember;
     if (isSecondHandFromStalePeer && latestVersion(database, origin) >= head) continue;
@@ -83,8 +83,8 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
 }
 
 /**
- * Starts measuring, ahead of their turn, the members whose recent writes are missing here. `frame.heads` lists the
- * versions that the peer has recently received.
+ * Members are measured in turn, so a lag could go unnoticed for several rounds. The peer therefore also lists the
+ * versions that it has recently received (`heads`). If one is missing here, its writer's measurement starts now.
  */
 function startMeasuringRecentWriters({ agent, members }: MonitorState, response: PeerResponse): void {
   const { frame, askedMs, nowMs } = response;

@@ -1,7 +1,10 @@
 /**
- * Responds to a peer that is measuring its replication lag. The response consists mainly of marks, which the peer
- * compares with the transactions that it has received. For example, the mark `{ origin: b, head: 42, ageMs: 700 }` says
- * that 700 ms ago, the latest transaction of the writer `b` was number 42.
+ * To measure its replication lag, a peer regularly asks this agent: "What is your latest transaction?" The peer then
+ * times how long that transaction takes to reach it. This file builds the response.
+ *
+ * The answer is a "mark". For example, `{ origin: b, head: 42, ageMs: 700 }` says that 700 ms ago, the latest
+ * transaction of the writer `b` was number 42. This agent measures its own lag in the same way, so it can also pass on
+ * marks about third members, such as those from which the peer has had no response.
  */
 import type { NodeId, Now } from "@patina/base";
 import { encodeFrame, type Frame, type FreshnessMark, MARKS_MAX } from "@patina/gossip";
@@ -17,7 +20,7 @@ const LATER_THAN_ANY_REVISION = Infinity;
 export class MarkResponder {
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
-  /** Lease expiries that agents could not write to their databases, and therefore attach to these responses. */
+  /** Lease expiries that a full disk, for example, keeps from being replicated. They travel with the responses. */
   readonly #lapses: Lapses;
   /** The database's revision at the last round. The revision is a counter that grows as transactions arrive. */
   #revisionAtLastRound = LATER_THAN_ANY_REVISION;

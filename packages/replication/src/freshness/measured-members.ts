@@ -1,8 +1,10 @@
 /**
  * Keeps the list of members whose replication lag this agent measures, and chooses which of them to ask in each round.
- *
  * The agent asks a member for its latest transaction number. The arrival of that transaction is a "proof" that this
  * replica has caught up with the member.
+ *
+ * A member that stops responding stays on the list, because it may still be writing behind a network partition. It is
+ * taken off only once it announces its shutdown, or the cluster records it as gone in the replicated member table.
  */
 import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -80,7 +82,6 @@ export class MeasuredMembers {
   #dropUnusedWatermarks(allMembers: ReadonlySet<NodeId>): void {
     for (const [node, watermark] of this.watermarks) {
       if (this.askable.has(node)) continue;
-      // A member that seems down may still be writing behind a network partition, so its lag still matters.
       const mayStillWrite = this.#isDown(node) && !this.#hasStoppedCleanly(node);
       if (mayStillWrite && allMembers.has(node)) continue;
       this.watermarks.delete(node);

@@ -4,7 +4,8 @@
  *
  * - Marks measure replication lag. A mark says, for example, "member `b` has written up to version 42". If version 42
  *   takes too long to arrive here, `b` counts as late.
- * - Lapses are lease expiries that a member could not write to its database, for example on a full disk.
+ * - Lapses are lease expiries that a member could not write to its database, for example on a full disk. While a
+ *   lapse is in effect, the services under that lease count as unhealthy.
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -54,8 +55,9 @@ export class PeerResponses {
     sender.isStale = frame.isStale; // The sender's own replica is out of date.
     sender.isStuck = frame.isStuck; // The sender is unable to catch up.
 
-    // The first mark names the sender's own latest write. That write may record a lease's expiry at last, so a lapse
-    // that the sender has stopped listing stays in effect until the write has arrived in `database.held`.
+    // Once its disk recovers, the sender writes the expiry, and stops listing the lapse. Ending the lapse before that
+    // write arrives could send traffic to dead services. So pass on the first mark, which names the sender's latest
+    // write, and the writes that have arrived here (`held`).
     const [senderMark] = marks;
     if (senderMark !== undefined)
       this.#lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);

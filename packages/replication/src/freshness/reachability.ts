@@ -1,6 +1,7 @@
 /**
- * Says whether a member whose writes are late can still be reached. `LagEvaluator` needs to know, because an
- * unreachable member may still be writing behind a network partition, whereas one that has exited cannot be.
+ * When a member's writes are overdue at this agent (the member is "late"), the cause matters. An unreachable member may
+ * still be writing behind a network partition, whereas one that has exited cannot be. This file tells the cases apart.
+ * A `Watermark` is the state of this agent's lag measurement for one member.
  */
 import { isUpFor, type NodeId } from "@patina/base";
 import type { Member } from "@patina/membership";

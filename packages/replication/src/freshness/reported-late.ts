@@ -16,7 +16,10 @@ export class ReportedLateMembers {
     this.#reports.set(node, { currentAtMs, untilMs: nowMs + REPORT_LIFETIME_ROUNDS * roundLengthMs });
   }
 
-  /** A peer's report is dropped when it expires, or when this agent begins to measure the member itself. */
+  /**
+   * Lists the reported members with the kind `told`. Their other flags are false, because only a direct measurement
+   * could set them. A report is dropped when it expires, or when this agent begins to measure the member itself.
+   */
   pruneAndList(measuredMembers: ReadonlyMap<NodeId, unknown>, nowMs: number): LateMember[] {
     const late: LateMember[] = [];
     for (const [node, { currentAtMs, untilMs }] of this.#reports) {

@@ -32,8 +32,8 @@ export function advanceWatermarks(
 }
 
 /**
- * Sets `watermark.hasEnded` to whether a member that refuses connections has exited. The decision is made at the first
- * refusal, and stands for as long as the refusals last.
+ * Sets `watermark.hasEnded` to whether a member that refuses connections has exited, and so cannot be making writes
+ * that this agent misses. The decision is made at the first refusal, and stands for as long as the refusals last.
  */
 function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, isLate: boolean): void {
   if (!isRefusingConnections(agent, node, watermark)) {

@@ -1,5 +1,5 @@
 /**
- * Keeps two stopwatches for each member that has gone away. `Eviction` says when they run, and reads them.
+ * A member that stops responding is removed from its cluster in two stages. This class keeps a stopwatch for each:
  *
  * - Absence starts at the first sign of trouble, which in a small cluster is a suspicion or a closed connection. It is
  *   used to record the member's departure, after which the member no longer counts towards majorities.
@@ -13,7 +13,7 @@ import type { NodeId, Now } from "@patina/base";
 export class Absences {
   readonly absentSince = new Map<NodeId, number>();
   /**
-   * The absent nodes that have been marked as departed in the replicated member table. `Eviction` fills this set, so
+   * The absent nodes that have been marked as departed in the replicated member table. The caller fills this set, so
    * that it marks a node only once per absence. A running node that only this member cannot reach removes the mark, and
    * would otherwise be marked again and again.
    */

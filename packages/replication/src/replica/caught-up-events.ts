@@ -1,6 +1,6 @@
 /**
- * Emits the `synced` event, which says that this member has caught up with a peer. Nothing is emitted while the member
- * is still copying missing data from a snapshot (`planner.isCopying`).
+ * A starting agent is not ready until it has caught up with a peer. This class emits the `synced` event that says so.
+ * Nothing is emitted while the agent is still copying missing data from a peer's snapshot (`planner.isCopying`).
  */
 import type { Holdings, NodeId, Now } from "@patina/base";
 import { CatchUp } from "./catch-up.js";
@@ -29,7 +29,7 @@ export class CaughtUpEvents {
     return [event({ kind: "synced", peer })];
   }
 
-  /** Under constant writes, two members are never equal. `CatchUp` then decides from the peers' version vectors. */
+  /** Under constant writes, two members are never equal. It is then enough to have what the peers first reported. */
   onReport(peer: NodeId, readVersionVector: () => Holdings, now: Now): ReplicaEffect[] {
     const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(peer, readVersionVector);
     return hasCaughtUp ? this.announce(peer, now) : [];

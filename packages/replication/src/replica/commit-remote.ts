@@ -1,8 +1,9 @@
 /**
  * Writes a batch of other members' transactions (versions) to the database, and turns the outcome into events.
  *
- * A sender may have to rebuild an old version from its current rows. If version 9 has overwritten a row of version 5,
- * the "rebuilt" version 5 arrives without that row. This replica then has a "dependency" on version 9.
+ * A peer that is asked for an old version rebuilds it from its current rows. If version 9 has overwritten a row of
+ * version 5, the "rebuilt" version 5 arrives without that row, which is then missing here until 9 arrives. The peer
+ * announces this "dependency" on 9 beforehand. If 9 never arrives, a repair copies the row from peers' snapshots.
  */
 import { asAppError, type Change, type EmptyVersions } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -28,13 +29,13 @@ export function commitRemote(
   empties: readonly EmptyVersions[],
 ): ReplicaEffect[] {
   try {
-    // Senders announce dependencies ahead of the changes, and `pending` collects them. Save both together.
+    // Save the announced (`pending`) dependencies with the changes, so that a restart still knows what is missing.
     const { dependencies } = reconciliation;
     const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
     dependencies.clearPending();
 
-    // A change without a `chain` hash is rebuilt, so more rows may now be missing here. Tell the planner, because the
-    // snapshots that a running repair has merged so far may have lacked those rows too.
+    // Only an original change has a `chain` hash. After a rebuilt change, more rows may be missing here, so a running
+    // repair must not assume that the snapshots which it has already copied were enough.
     const hasRebuiltVersions = empties.length > 0 || changes.some(({ chain }) => chain === undefined);
     if (hasRebuiltVersions) planner.noteRebuiltChanges();
     return [

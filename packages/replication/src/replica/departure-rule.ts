@@ -39,11 +39,11 @@ export function departureToRecord(node: AbsentNode, cluster: ClusterView): Depar
 }
 
 function countsAsDead(node: AbsentNode, cluster: ClusterView): boolean {
-  // A large cluster simply waits. The rest of this function lets a small cluster decide sooner.
+  // In a large cluster, an agent has only second-hand news of most members, so it waits (ten minutes by default).
   if (!cluster.isSmall) return node.hadTimeToBeHeard();
   // `hasMajority` can be out of date: a partition may have begun just after this member heard from the others.
   if (cluster.mayBePartitioned) return false;
-  // Mere suspicion is enough. Suppose that hosts are replaced faster than the failure detector declares them dead. The
-  // old hosts would pile up in the member table, until the running hosts no longer formed a majority.
+  // Mere suspicion is enough, because a running node simply removes a mistaken record. Waiting is riskier: if hosts are
+  // replaced quickly, the unrecorded old hosts could outnumber the running ones, leaving no majority to record them.
   return node.state === "dead" || node.isSuspected() || node.hadTimeToBeHeard();
 }

@@ -5,7 +5,7 @@
  *
  * The frame lists the highest needed version of each origin, and has two uses:
  *
- * - It precedes rebuilt changes. Their dependencies wait here until `RemoteChanges` stores them.
+ * - It precedes rebuilt changes. Their dependencies wait here until they are stored together with those changes.
  * - It reminds a peer which of its own versions are still needed. The peer either sends them, or learns that its disk
  *   was restored from an old copy. This class sends such reminders, but does not act on those that arrive.
  */

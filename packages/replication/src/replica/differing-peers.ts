@@ -1,7 +1,7 @@
 /**
- * The queue of peers that `MergePlanner` has to merge because their rows differ from this replica's, although both have
- * the same transactions. A merge reads all of a peer's rows, so a pause follows each one. The pause doubles while the
- * merges bring no new rows: by default 2 s, 4 s and so on, up to ten minutes.
+ * Two replicas can have the same transaction numbers but different rows, for example after a disk was cloned. The
+ * remedy is a merge, which pulls all of the peer's rows. This class queues the peers to merge. Merges are costly, so a
+ * pause follows each one, and doubles while they bring no new rows: by default 2 s, 4 s and so on, up to ten minutes.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";

@@ -68,9 +68,8 @@ export class DivergenceRepair {
       this.#differingPeers.pauseAfterMerge(hasGainedRows, now);
       return;
     }
-    // Any other reason means that this replica was behind. Peers that merged it during that time ignored its extra
-    // rows, because those might have been rows whose deletion it had missed. The peers thus ignored the fork's rows
-    // too, so start the fork's repair again.
+    // Any other reason means that this replica was behind until now. Peers ignore the extra rows of such a replica,
+    // which may merely have missed their deletion. So they may have ignored the fork's rows, and must merge again.
     if (this.#hasRecordedFork) this.noteFork(peer);
   }
 

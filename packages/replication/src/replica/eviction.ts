@@ -1,11 +1,14 @@
 /**
- * Decides when to record in the member table that another member has gone away. There are two stages:
+ * Decides when to record in the replicated member table that another member has gone away. Suppose that a host crashes
+ * in a cluster of five:
  *
- * 1. Departure: the member no longer counts towards majorities.
- * 2. Eviction, after `evictAfterMs`: the cluster no longer keeps records of deleted rows for the member.
+ * 1. It is _absent_ as soon as it is suspected. Within seconds, its _departure_ is recorded, and it no longer counts
+ *    towards majorities.
+ * 2. It is _down_ once it no longer counts as live. After a day of that, it is _evicted_, and the cluster stops keeping
+ *    records of deleted rows for it.
  *
- * For example, a crashed host in a cluster of five is recorded as departed within seconds, and is evicted a day later.
- * See "Departure and eviction" in ops/guide/inside/hosts.md.
+ * There is no leader, so every member runs this code. A member may itself be the one that is cut off, so it records a
+ * death or an eviction only if it has heard from a majority.
  */
 import { hlcToMs, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
@@ -30,7 +33,7 @@ export interface MembersSeen {
   readonly isStale?: boolean;
 }
 
-/** The facts that one call of `due` uses for every absent node. A node is absent while it is down or suspected. */
+/** The facts that one call of `due` uses for every absent node. */
 interface Round {
   readonly seen: MembersSeen;
   readonly now: Now;
@@ -43,10 +46,7 @@ interface Round {
 export class Eviction {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /**
-   * Keeps two timers for each member. The absence timer starts as soon as the member is suspected, and can lead to a
-   * departure. The downtime timer starts only once the member is down, and can lead to an eviction.
-   */
+  /** Times how long each member has been absent, and how long it has been down. */
   readonly #absences: Absences;
   /** When `due` was first called, on the monotonic clock. */
   #begunMs: number | undefined;

@@ -5,6 +5,9 @@
  * Rows go missing as follows. Host A writes a row in its transaction (version) 3, and host B overwrites the row in its
  * version 9. Peers keep only current rows, so from then on they send A's version 3 without the row. A replica that gets
  * A's version 3, but never B's version 9, lacks the row altogether.
+ *
+ * The replica cannot tell which rows it lacks. It can only check that the peer had every version that is here, and was
+ * not itself waiting for a version such as B's 9.
  */
 import { type Heads, withVersions, type Holdings, holdsUpTo, NO_HOLDING } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
@@ -41,10 +44,7 @@ export class FullCopyCheck {
     this.#requiredVersions ??= appliedIn(this.#database);
   }
 
-  /**
-   * Whether the peer had every row that may be missing here. Any version here may have arrived with rows omitted, so
-   * the peer must have had all of those versions, and must have lacked no rows itself.
-   */
+  /** Whether the merged peer had every row that may be missing here. */
   passes(peer: PeerState): boolean {
     if (!this.#lackedNoRows(peer)) return false;
     // If `#requiredVersions` was discarded during the merge, require every version that is here now.

@@ -1,6 +1,6 @@
 /**
  * The timer with which a busy member collects received changes for a few milliseconds, so that many of them share one
- * database transaction. `RemoteChanges` keeps the changes themselves.
+ * database transaction. The caller keeps the changes themselves.
  */
 import type { ReplicaEffect } from "./replica-effect.js";
 

@@ -1,7 +1,8 @@
 /**
  * Tracks a snapshot of a peer's rows while this replica downloads it in pieces, and finds the rows that the peer has
- * deleted. A deletion normally arrives as a tombstone. If the peer has purged that tombstone, the only sign is that
- * the snapshot lacks the row, so such rows are removed by mark and sweep.
+ * deleted. A deletion normally arrives as a tombstone. But suppose that this host was away for a week, during which the
+ * peer deleted a row, and later discarded ("purged") its old tombstones. The only sign of the deletion is then that the
+ * snapshot lacks the row, so such rows are removed by mark and sweep. The peer reports its latest purge for this.
  *
  * For each piece, the caller runs `isInvalidatedBy` and `markRows`. After the last piece, it runs `planSweep`, then
  * `sweep` in batches if that is needed, and finally `recordVersions`.
@@ -34,11 +35,11 @@ export class IncomingSnapshot {
    * arrive, and the sweep will not remove the row either, so this replica would keep it.
    */
   isInvalidatedBy(latestPurge: PurgeAnnouncement | undefined): boolean {
-    const previousPurge = this.progress.senderPurge;
+    const purgeAtEarlierPieces = this.progress.senderPurge;
     if (latestPurge === undefined) return false; // The peer has never purged.
-    if (previousPurge === undefined) return true; // It has now purged for the first time.
+    if (purgeAtEarlierPieces === undefined) return true; // It has now purged for the first time.
     // Each purge lists the versions that the peer had at the time. A purge that lists no higher version is not new.
-    const isAlreadyKnown = coversHeads(peerVersionsAt(previousPurge), peerVersionsAt(latestPurge));
+    const isAlreadyKnown = coversHeads(peerVersionsAt(purgeAtEarlierPieces), peerVersionsAt(latestPurge));
     return !isAlreadyKnown;
   }
 

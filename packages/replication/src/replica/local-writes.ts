@@ -1,9 +1,12 @@
 /**
- * Commits this node's writes, and hands the resulting changes to `Spread`, which pushes them to the other members.
+ * Commits this node's writes, and pushes the resulting changes to the other members.
  *
- * After a restart, the disk may be an old copy, which would reuse transaction numbers. Clients' writes are deferred
- * until `StaleDiskCheck` has ruled that out. The check has two flags: `mayWrite` turns true when the check passes, and
- * `isPending` turns false later, once no deferred write is left.
+ * After a restart, the disk may be an old copy, which would reuse transaction numbers. The node therefore first checks
+ * its disk against its peers, and goes through three stages:
+ *
+ * 1. The check is running. Clients' writes are deferred.
+ * 2. The check has passed (`mayWrite`). The deferred writes are committed in groups, and new writes queue behind them.
+ * 3. No deferred write is left (`isPending` is false). Writes are committed at once.
  */
 import { asAppError, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -28,7 +31,6 @@ export class LocalWrites {
 
   /** Commits clients' writes, or defers them. */
   write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
-    // Test `isPending` rather than `mayWrite`, so that a new write never overtakes a deferred write.
     if (!this.#diskCheck.isPending) return this.#commit(writes, now);
     this.#diskCheck.defer(writes);
     return [];

@@ -1,4 +1,7 @@
-/** Forwards a `/placement` request that a worker cannot answer by itself to the routers, until one of them responds. */
+/**
+ * A client asks its local worker where an app runs (`/placement`). If the worker cannot answer from its own region or
+ * its cache, it forwards the request to the routers, which index all regions, until one of them responds.
+ */
 import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -11,6 +14,7 @@ const ROUTER_TIMEOUT_MS = 3000;
 
 interface AskingWorker {
   readonly region: string;
+  /** `link` knows the routers' addresses. `whyNoRouter` is the reason to report if there is no router to ask. */
   readonly source: Pick<WorkerSource, "link" | "whyNoRouter">;
   /** Called when no router has responded. */
   readonly onFailure: () => void;

@@ -25,7 +25,12 @@ export interface PlacementContext {
   readonly view: View;
 }
 
-/** Whether every region is accounted for, which ones are not, and whether further regions are worth waiting for. */
+/**
+ * How much of the fleet the lookup has covered:
+ * - `complete`: every region is accounted for, so an app that was found nowhere is absent.
+ * - `missing`: the regions that did not respond.
+ * - `expectsNoOtherRegion`: the app is unlikely to run in further regions, although no router confirms that now.
+ */
 type Coverage = Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "expectsNoOtherRegion">;
 
 export function buildPlacement(
@@ -38,6 +43,7 @@ export function buildPlacement(
   const { missing, expectsNoOtherRegion } = coverage;
   const ordered = nearestFirst(foundIn, near ?? ownRegion, (it) => view.regions.get(it));
   const regions = ordered.map((it) => withAtMost(it, INSTANCES_MAX, rules));
+  // A region is not whole if some of its machines or values were left out, for example by the limit above.
   const complete = coverage.complete && regions.every(isWhole);
   const resultIfEmpty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : resultIfEmpty;

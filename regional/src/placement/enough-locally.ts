@@ -1,6 +1,7 @@
 /**
- * Decides whether a worker may answer `/placement` from its own region alone. That normally requires a healthy
- * endpoint. Machines without addresses suffice for an app that has no endpoint in any region, such as a queue consumer.
+ * When a client asks a worker in iad where `web` runs (`/placement`), the worker avoids asking a router if iad's own
+ * machines are enough. That normally requires a healthy endpoint. But some apps, such as queue consumers, have no
+ * endpoint in any region. For those, a started machine without an address is enough.
  */
 import { listMachines } from "@patina/endpoints";
 import type { Placement } from "@patina/placement";

@@ -6,7 +6,7 @@ import type { Daemon } from "@patina/daemon";
 import { Database } from "@patina/sqlite";
 import { CREATE_TABLES } from "./followed-tables.js";
 
-/** To avoid waiting for the disk, the setup runs without syncs, and log checkpoints are left to `LogRestarter`. */
+/** To avoid waiting for the disk, the setup runs without syncs, and another thread checkpoints the log. */
 const SCHEMA = `
   PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -1024;${CREATE_TABLES}
   PRAGMA synchronous = NORMAL;`;

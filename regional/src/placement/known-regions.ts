@@ -2,8 +2,8 @@
  * Tells `/placement` what a worker knows about an app without asking a router. The worker has its own region's rows,
  * and a cache (the "view") of the other regions' rows for the apps that it subscribes to.
  *
- * The helpers from `region-labels.ts` leave a region's machines alone, and set only labels such as its age and grade.
- * A cached region's grade is `fresh` while a router is sending updates, and `stale` once they have stopped.
+ * Each returned region is labelled with its age and a grade. Data from a router is `fresh` while updates keep arriving
+ * (`asStillUpdated`, `asReadThroughRouter`), and `stale` once they have stopped (`asLastKnown`).
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { PlacedRegion, ResolveOptions } from "@patina/placement";

@@ -1,6 +1,7 @@
 /**
- * Keeps the write-ahead log of `followed.db` short without blocking the main thread. A commit waits for the disk only
- * if it has to checkpoint or restart the log, so another thread does both.
+ * A worker saves its cached apps in a SQLite file from its main thread, which must not wait for the disk. A commit
+ * waits only if it has to checkpoint the write-ahead log, or restart the log from its beginning. This class therefore
+ * has another thread do both, whenever the log has grown long.
  */
 import type { Database } from "@patina/sqlite";
 

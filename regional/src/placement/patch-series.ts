@@ -1,6 +1,7 @@
 /**
- * Computes the patches with which a worker saves a large app's changes, instead of writing the whole app each time. The
- * series ends when the patches are as long as the app. For example, an app of 100 KiB is rewritten after 50 small ones.
+ * A worker saves its cached apps to disk for its next start. Rewriting a large app after each change would be slow, so
+ * the app is written in full once, followed by a series of patches. The series ends when the patches together are as
+ * long as the app. For example, an app of 100 KiB is rewritten after 50 small patches.
  */
 import { type FleetPart, patchOf } from "@patina/view";
 

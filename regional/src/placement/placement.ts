@@ -132,9 +132,8 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // The response also says whether the app is unlikely to run in further regions. That holds if:
-    // - the cached list of the app's regions is complete (`knowsAllRegionsOfApp`); or
-    // - the list was complete when the router's updates stopped, or there are no routers (the flag on `cachedApp`).
+    // The app is unlikely to run in further regions if a router's last list of its regions was complete. The cache says
+    // so with `hasPartialMap` until it notices the outage, and then (or without routers) with `expectsNoOtherRegion`.
     const knowsAllRegionsOfApp = cachedApp?.hasPartialMap === false;
     const expectsNoOtherRegion = knowsAllRegionsOfApp || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];

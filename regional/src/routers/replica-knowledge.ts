@@ -1,4 +1,7 @@
-/** Tells how well a worker knows the rest of its region, before it concludes that the fleet has no routers. */
+/**
+ * A worker may be configured for a fleet without routers, although routers were added while it was down. It therefore
+ * trusts that setting only once it is in touch with the rest of its region. These functions test whether it is.
+ */
 import type { Daemon } from "@patina/daemon";
 
 type Agent = Pick<Daemon, "freshness" | "hasCaughtUpWith" | "hasSynced" | "members" | "nodeId" | "database">;
@@ -13,7 +16,10 @@ export function isSoleMember(agent: Agent): boolean {
   return agent.database.members.roster().every((node) => node === agent.nodeId);
 }
 
-/** Whether this worker knows, for each other member, either that it has that member's writes or that they are late. */
+/**
+ * Whether this worker knows, for each other member, either that it has that member's writes or that they are late.
+ * Until then, `isUpToDate` may be true only because the worker has just started, and has not noticed any lag yet.
+ */
 export function isLagMeasured(agent: Agent, runningPeers: readonly Peer[]): boolean {
   const isMeasured = (node: string): boolean => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node);
   return othersThatMayRun(agent, runningPeers).every(isMeasured);

@@ -23,8 +23,8 @@ export function readSavedList(path: string): RouterList | undefined {
 
 export function listAtStart(fromConfig: RouterList, saved: RouterList | undefined, ownApiUrl: string): RouterList {
   if (fromConfig.configured.length === 0) {
-    // The configuration names no routers, but it may be an old one which was installed again. The worker therefore
-    // keeps every router that it knew. It accepts plain HTTP only if its own API uses that too.
+    // The configuration names no routers, but it may date from before the fleet got any. The worker therefore keeps
+    // every router that it knew. It accepts plain HTTP only if its own API uses that too.
     const savedApis = saved === undefined ? [] : [...saved.configured, ...saved.learned];
     return withRouters({ ...fromConfig, allowsHttp: ownApiUrl.startsWith("http:") }, savedApis);
   }

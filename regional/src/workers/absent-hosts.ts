@@ -1,6 +1,7 @@
 /**
- * Lists the absent hosts that `AutoRemoval` may remove. A worker name such as `iad-2` may have been used by several
- * hosts, and each host may have had several node ids. A host is absent if this agent has lost contact with all its ids.
+ * A region can automatically remove the hosts that stay away for too long. This file lists the candidates, each with
+ * the start of its absence. A worker name such as `iad-2` may have been used by several hosts, and each host may have
+ * had several node ids. A host is absent if this agent has lost contact with all its ids.
  */
 import { absenceOf as storedRecordOf, type AbsentHost, removedNodes } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -17,7 +18,7 @@ export function absentHosts({ database }: HostAgent, workers: Workers, countFrom
   const hosts: AbsentWorkerHost[] = [];
   for (const worker of workers.withAbsentHosts) {
     const adminState = database.orders.of(worker);
-    // A renamed worker's former name has no hosts. It is therefore exempt, as its machines may still be running.
+    // If a host was renamed, its old name has no hosts, and is never removed: the machines may still be running.
     for (const { nodes } of database.workerRows.hosts(worker)) {
       const lostContacts = nodes.flatMap((node) => workers.absenceOf(node) ?? []);
       if (lostContacts.length < nodes.length) continue;
@@ -29,7 +30,7 @@ export function absentHosts({ database }: HostAgent, workers: Workers, countFrom
       const sinceMs = Math.max(countFromMs, ...lostContacts.map((it) => it.sinceMs));
       // The region records a departure if the agent stopped cleanly, or if most members have lost contact with it.
       const isDeparted = lostContacts.every(({ isRecorded }) => isRecorded);
-      // `AutoRemoval` stores its progress under each of the ids, so the first record stands for all, if all have one.
+      // The removal's progress is stored as the same record under each id. If any id lacks it, the host has no record.
       const records = nodes.map((node) => storedRecordOf(adminState, node));
       const record = records.includes(undefined) ? undefined : records[0];
       hosts.push({ id: nodes.join(), worker, nodes, sinceMs, isDeparted, record });

@@ -2,9 +2,9 @@
  * Lets a host take over the machine rows of former hosts that had its worker name. For example, after `iad-2` has been
  * re-imaged, its old rows get no traffic until the operator runs `patina workers resume iad-2 --adopt`. Only the new
  * host may write those rows, so an adoption has three steps:
- * 1. `LifeCycle`, on any agent, writes the order (a replicated administrative record) `adoption/NODE`.
+ * 1. The agent that gets the command writes the order (a replicated administrative record) `adoption/NODE`.
  * 2. On that node, this class waits until the host has taken over the name, and rewrites the rows as its own.
- * 3. `LifeCycle` clears the order.
+ * 3. This class clears the order, which tells the first agent that the adoption has finished.
  */
 import { asAppError, ERRORS } from "@patina/base";
 import { holderAt, type OrderKind } from "@patina/endpoints";

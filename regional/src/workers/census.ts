@@ -1,5 +1,5 @@
 /**
- * Counts a region's machines by health, in small steps, so that `health-census.ts` can spread the work over time.
+ * Counts a region's machines by health for `patina status`, in small steps, so that the count never blocks lookups.
  *
  * It begins with a "round" over all apps. After that, it recounts only the apps that have changed, or whose workers
  * have. For example, when `iad-2` dies, `noteWorkers` queues the worker, the next `plan` looks up its apps, and calls

@@ -1,6 +1,9 @@
 /**
- * Computes what an agent still has to write to claim its worker name, such as `iad-2`. It first records the name. If an
- * older host has the same name, the agent later records that it has taken over from that host.
+ * When a host is replaced, the new host gets the same worker name, such as `iad-2`, but its agent has a new node id.
+ * An agent therefore claims its name with up to two writes, and this file returns whichever is due now:
+ *
+ * 1. It records that its node has the name.
+ * 2. If an older host has the name too, it waits until that host has stopped, and then records that it has taken over.
  */
 import { hlcToMs, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -19,7 +22,8 @@ export interface NameContext {
 export function dueNameWrites(context: NameContext): RowWrite[] {
   const { daemon, workers, name } = context;
   const { database, nodeId } = daemon;
-  // Use a time after every row in the replica, even if this host's clock is behind.
+  // The records' times decide which host is the newer. Use a time after the replica's latest write (`highWater`), in
+  // case this host's clock is behind.
   const nowMs = Math.max(Math.floor(safeWallMsOf(daemon.now())), hlcToMs(database.highWater()) + 1);
   const writes = nameWrites(daemon, workers, name, nowMs);
   if (writes !== "already-recorded") return writes;

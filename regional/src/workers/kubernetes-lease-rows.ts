@@ -1,6 +1,8 @@
 /**
- * Builds the database writes for the lease with which `patina register --kubernetes` keeps a cluster's or a namespace's
- * machines healthy. `source` is the lease's name. Such a lease can move between agents, so it belongs to `NO_WORKER`.
+ * `patina register --kubernetes` registers a cluster's pods as machines, and keeps renewing a lease, much like a TTL
+ * check in Consul. This file builds the database writes for such leases. A lease's name (`source`) is `k8s:prod` for a
+ * cluster, or `k8s:prod:web` for one namespace. Leases are stored by worker, but these can move between agents, so they
+ * are stored under `NO_WORKER`.
  */
 import { AppError, type RowWrite } from "@patina/base";
 import { type ClusterLeases, NO_WORKER, type RegistrarReport } from "@patina/endpoints";

@@ -1,6 +1,7 @@
 /**
- * Supplies the region's workers to `recordOutages`, which records when each outage begins and ends. Only the region's
- * coordinator reports, so that each outage is recorded once.
+ * Keeps a record of when each worker's outage began and ended. `recordOutages` writes that record, and this file tells
+ * it which workers are down, and since when. Only one agent, the region's coordinator, supplies that list, so that each
+ * outage is recorded once.
  */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";

@@ -3,7 +3,7 @@
  *
  * 1. At first, it only says how long the host has been absent.
  * 2. At the region's limit, `isRemoved` is set. The host is evicted, and its machines are hidden.
- * 3. Three days later, `droppedIn` is set, and the host's rows are deleted.
+ * 3. Three days later, the host's rows are deleted, and `droppedIn` is set to the region's generation.
  *
  * The host may still be running behind a network partition, so it can revert every step when it returns.
  */
@@ -23,7 +23,7 @@ export async function writeRemovalStep(
   next: AbsenceRecord,
 ): Promise<void> {
   const { worker, record: previous } = host;
-  // `droppedIn` also changes after each restore of the region, because a restore may bring deleted rows back.
+  // A restore from a backup may bring the rows back. It also starts a new generation, so they are deleted again.
   const isDeletionDue = next.droppedIn !== previous?.droppedIn;
   // The host's rows are deleted at once. Its leases are deleted below, in one transaction with the new record.
   const leaseDeletions = isDeletionDue ? await deleteHostRows(daemon, workers, host) : [];

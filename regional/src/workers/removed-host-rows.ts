@@ -1,6 +1,7 @@
 /**
- * Deletes what a host has left in the database, as the last step of its automatic removal. Other hosts may have had
- * the same worker name, and their rows and leases must stay. A host is identified by the node ids that it has used.
+ * A region can automatically remove a host that stays away for too long. This is the last step, which deletes the
+ * host's machine rows, and the leases of the processes that registered them. Other hosts may have had the same worker
+ * name, and their rows and leases must stay. A host is identified by the node ids that it has used.
  */
 import type { RowWrite } from "@patina/base";
 import { PATINA } from "@patina/daemon";
@@ -26,6 +27,7 @@ export async function deleteHostRows(daemon: HostAgent, workers: Workers, host: 
     ({ claimants: possibleOwners }) => possibleOwners.some(isThisHost) && possibleOwners.every(isGone),
   );
 
+  // `dropping` builds deletions that the host can revert if it returns after all.
   for (const batch of inTransactions(rows)) await writeRows(daemon, database.droppedRows.dropping(worker, batch));
   if (rows.length > 0) {
     log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
@@ -33,6 +35,7 @@ export async function deleteHostRows(daemon: HostAgent, workers: Workers, host: 
     await events.done(PATINA, { action: "delete", subject: `rows of ${worker}` }, detail);
   }
 
+  // Leases belong to the name rather than to one host, so they stay while another host has rows or is up.
   const isNameStillUsed = rows.length < rowsOfName.length || !workers.down.has(worker);
   if (isNameStillUsed) return [];
   const leases = database.registrars.of(worker);

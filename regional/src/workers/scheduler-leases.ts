@@ -1,7 +1,10 @@
 /**
- * The extra rules for the leases of users' schedulers, for `OwnRegistrars`. Users choose these leases' names
- * (`source`), so their number per worker is limited. A lease covers the rows whose ids begin with its prefix. While it
- * is expired ("lapsed"), those machines count as unhealthy, so releasing it would send traffic to them again.
+ * A user's own scheduler can renew a lease at a worker, much like a TTL check in Consul. The lease covers the machines
+ * whose ids begin with its prefix, which count as unhealthy while the lease is expired ("lapsed"). This class enforces
+ * two rules for such leases:
+ *
+ * - Users choose the names (`source`) freely, so the number of leases per worker is limited.
+ * - Releasing an expired lease would send traffic to its remaining machines again, so that has to be forced.
  */
 import { AppError } from "@patina/base";
 import {

@@ -1,6 +1,8 @@
 /**
- * A host that shuts down drains itself, by writing a `shutdown` record under its worker name. If this host has the same
- * name, that drain must not apply to it, and nobody needs to wait for the other host to restart.
+ * Runs on a host that replaces another host with the same worker name, such as `iad-2`. When the old host shut down, it
+ * drained itself by writing a `shutdown` record for `iad-2`, which now keeps traffic from this host too. This host
+ * therefore clears the record. It also evicts the old host from the region's members, so that nobody waits for that
+ * host to restart.
  */
 import type { RowWrite } from "@patina/base";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -30,6 +32,6 @@ function othersThatShutDown(
   shutdown: { readonly node: string; readonly atMs: number },
 ): readonly string[] {
   if (shutdown.node !== "") return otherNodes.filter((node) => node === shutdown.node);
-  // A record from an earlier release names no node. If it predates this host's use of the name, it is the others'.
+  // A record from an earlier release names no node. If this host got the name only later, another host wrote it.
   return shutdown.atMs < gotNameAtMs ? otherNodes : [];
 }

@@ -1,6 +1,9 @@
 /**
- * Delays a worker's readiness at startup, until `OwnName` has settled the worker's name. The wait happens only once:
- * after it has ended, no name conflict makes the agent unready again.
+ * Keeps a starting agent unready until it may act under its worker name, such as `iad-2`. The agent first has to record
+ * the name in the region's database. If it replaces an older host with the same name, it also waits for that host to
+ * go. `reasonToWait` describes what is outstanding, or returns undefined if nothing is.
+ *
+ * The wait happens only once: after it has ended, no name conflict makes the agent unready again.
  */
 import type { HostAgent } from "../machines/host-agent.js";
 
@@ -16,9 +19,10 @@ export class StartupWait {
     this.#reasonToWait = reasonToWait;
   }
 
-  /** Returns the reasons to keep waiting. The wait ends as soon as an agent that has caught up finds none. */
+  /** Returns why the name keeps the agent unready, or `[]` if it does not. Ends the wait if nothing is outstanding. */
   poll(): string[] {
     const { database, hasSynced } = this.#daemon;
+    // An agent that has not caught up with its region is unready anyway, and cannot know yet who else has the name.
     if (this.#isOver || !hasSynced) return [];
     const reason = this.#reasonToWait();
     // An agent that cannot write could never record its name, so it does not wait.

@@ -14,6 +14,7 @@ import { writeRows } from "./write-rows.js";
 export class WorkerLeases {
   readonly #daemon: HostAgent;
   readonly #queue: WriteQueue;
+  /** Times each lease, and tells which leases differ from their rows in the table. */
   readonly inMemory: RegistrarLeases;
   /** Limits the number of schedulers' leases, whose names users choose freely. */
   readonly #schedulerRules: SchedulerLeases;

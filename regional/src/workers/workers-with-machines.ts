@@ -1,6 +1,7 @@
 /**
- * Caches which of some workers have machines, for findings (health warnings) that are evaluated every second. Each
- * finding has its own cache. It expires when workers or their administrative state change, or after `READ_EVERY_MS`.
+ * Some health warnings mention a worker only if it still has machines, for example the warning about workers that are
+ * gone. Warnings are evaluated every second, so each uses an instance of this class to cache that query. The result
+ * expires when workers or their administrative state change, or after `READ_EVERY_MS`.
  */
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";

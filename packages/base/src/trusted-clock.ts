@@ -1,12 +1,14 @@
 /**
  * Protects an agent against a wrong clock, which would give its writes timestamps from the future.
  *
- * The "host's clock" is the uncorrected wall clock. The "agent's time" is the time that the agent uses. Normally the
- * two are equal. If the host's clock jumps, the agent's time runs on steadily, and the members vote on the right time.
- * See ops/guide/inside/replication.md#clocks.
+ * Normally the time that the agent uses (the "agent's time") equals the host's wall clock. Suppose that the host's
+ * clock jumps from 10:00 to 11:00. The agent's time runs on from 10:00, and the agent asks the other members:
  *
- * Clocks and times are stored as offsets from this process's monotonic clock, because an offset stays constant as time
- * passes. If the host's clock jumps an hour ahead, its offset grows by an hour.
+ * - If they respond, `onReports` chooses the right time by vote, and that time is "confirmed".
+ * - If there is nobody to ask, `followHost` accepts 11:00. Until that is confirmed, timestamps continue from 10:00.
+ *
+ * Every clock and time is stored as its offset from this process's monotonic clock, because an offset stays constant as
+ * time passes. The jump above raises the host's offset by an hour.
  */
 import type { Now } from "./now.js";
 

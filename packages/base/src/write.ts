@@ -32,7 +32,7 @@ export type RowCondition =
 export interface RowWrite {
   readonly table: string;
   readonly values: Readonly<Record<string, SqlValue>>;
-  /** See `Statement.typed`. It also makes column names case-insensitive. */
+  /** Set for values from a user. They are then converted to their columns' types, and column names ignore case. */
   readonly typed?: true;
   readonly deleted?: boolean;
   /**
@@ -41,7 +41,7 @@ export interface RowWrite {
    */
   readonly claim?: true;
   /**
-   * Writes on behalf of the row's owner, without starting a new ownership epoch. Only Patina itself sets this, when it
+   * Writes on behalf of the row's owner, without counting as a change of owner. Only Patina itself sets this, when it
    * deletes a removed worker's rows or writes them back.
    */
   readonly asOwner?: true;
@@ -97,7 +97,7 @@ export type WriteOutcome =
     }
   | { readonly ok: false; readonly error: AppError };
 
-/** Versions of an origin whose rows have all been overwritten since. */
+/** Transactions of one writing database (`origin`) whose rows have all been overwritten, so nothing is left to send. */
 export interface EmptyVersions {
   readonly origin: OriginId;
   readonly versions: Ranges;
@@ -109,7 +109,7 @@ export interface ApplyOutcome {
   readonly applied: number;
   /** Changes that could not be applied, for example because they violate a constraint. */
   readonly quarantined: readonly { readonly change: Change; readonly reason: string }[];
-  /** Changes whose hash does not continue their origin's hash chain, so two databases have written under one id. */
+  /** Changes that contradict their writer's known history, which shows that two databases have written under one id. */
   readonly forked: readonly Change[];
   readonly rows: readonly ChangedRow[];
   /** Conflicts over the ownership of rows. */

@@ -7,20 +7,21 @@ import type { SummaryConfig } from "./config.js";
 
 export class Brake {
   readonly #config: SummaryConfig;
+  /** The removals within the window, oldest first. `apps` is the number of apps that were removed at that time. */
   #recent: { readonly atMs: number; readonly apps: number }[] = [];
 
   constructor(config: SummaryConfig) {
     this.#config = config;
   }
 
-  /** True if `apps` more of the `advertised` rows may be removed now. */
+  /** Whether `apps` more apps may be removed now. `advertised` is how many apps the region has in the index. */
   allows(apps: number, advertised: number, nowMs: number): boolean {
     const { withdrawFloor, withdrawFractionMax, brakeWindowMs } = this.#config;
     this.#recent = this.#recent.filter(({ atMs }) => nowMs < atMs + brakeWindowMs);
     const alreadyRemoved = this.#recent.reduce((sum, withdrawal) => sum + withdrawal.apps, 0);
     const total = alreadyRemoved + apps;
-    // A few removals are always allowed. Beyond those, the limit is a fraction of the rows before the window's
-    // removals.
+    // By default, fewer than 10 removals a minute are always allowed. Otherwise, at most 20% of the apps may go,
+    // counted before the window's removals.
     return total < withdrawFloor || total <= (advertised + alreadyRemoved) * withdrawFractionMax;
   }
 

@@ -21,7 +21,7 @@ export interface SummaryConfig {
   readonly flapHalfLifeMs: number;
   /** The most apps whose disappearances are counted. The least recent one is forgotten first. */
   readonly flappersMax: number;
-  /** The most removed apps whose last timestamps are remembered. The oldest removal is forgotten first. */
+  /** The most removals whose times are remembered, so that a returning app's row can be dated after its removal. */
   readonly withdrawnMax: number;
   /** The fraction of its rows that a region may remove within `brakeWindowMs` without confirmation. */
   readonly withdrawFractionMax: number;
@@ -31,8 +31,8 @@ export interface SummaryConfig {
   /** The most apps that a region publishes. Further apps are rejected and reported, and published apps stay. */
   readonly appsMax: number;
   /**
-   * The most rejected apps that are remembered. Beyond this, routers ask the region about every unknown app until
-   * another agent publishes.
+   * The most rejected apps that are queued until there is room. Beyond this, the publishing agent loses track of them.
+   * The index's servers must then ask the region about every app that they lack, until another agent takes over.
    */
   readonly overflowMax: number;
 }

@@ -1,5 +1,7 @@
 /**
- * Finds "ghosts": rows of the global index that place an app in this region, although the region no longer has the app.
+ * One agent of each region publishes the region's apps to the global index, and regularly reads the rows back. It may
+ * then find a row that an earlier publisher wrote, say for the app `web`, and that is not among its own rows. Usually
+ * `web` has since left the region, so the row is a "ghost" that must be withdrawn.
  */
 import type { SummaryConfig } from "./config.js";
 import { isNewerThanLocalData } from "./index-repair.js";

@@ -19,7 +19,8 @@ export function rowsToRepublish(
     const indexRow = indexed.get(row.app);
     if (!needsRepair(indexRow, row.class)) continue;
     const isAbsentFromIndex = indexRow?.class === undefined;
-    if (!row.isObserved && isAbsentFromIndex) continue; // The app is gone, and another agent has removed its row.
+    // A vanished app's row stays in `expected` for a while. If the index has already dropped it, do not bring it back.
+    if (!row.isObserved && isAbsentFromIndex) continue;
     wrongRows.push(row);
   }
   return wrongRows;
@@ -31,7 +32,10 @@ function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): 
   return indexRow.class !== expected && !isNewerThanLocalData(indexRow);
 }
 
-/** Such a row is left alone, because this agent may be cut off from its region. */
+/**
+ * Whether the index row is newer than the app's last change in this agent's database. Such a row is left alone, because
+ * it may reflect a change that has not replicated to this agent yet.
+ */
 export function isNewerThanLocalData(indexRow: IndexRow): boolean {
   const { highWater: timestampInIndex = 0n, detailHighWater: latestLocalWrite = 0n } = indexRow;
   return timestampInIndex > latestLocalWrite;

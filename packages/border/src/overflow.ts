@@ -8,7 +8,9 @@ import type { PlacementClass } from "./rows.js";
 
 export interface WaitingApp {
   readonly app: string;
+  /** Whether the app is `serving` or on `standby`. */
   readonly class: PlacementClass;
+  /** The timestamp of the app's latest change. */
   readonly highWater: Hlc;
 }
 
@@ -19,8 +21,8 @@ export class Overflow {
   /** Whether an app has ever been forgotten because the queue was full. */
   #hasForgotten = false;
 
-  constructor(appsMax: number) {
-    this.#appsMax = appsMax;
+  constructor(capacity: number) {
+    this.#appsMax = capacity;
   }
 
   /**

@@ -1,4 +1,8 @@
-/** Remembers which agents have joined or left this agent's member list lately. */
+/**
+ * Remembers which agents have joined or left this agent's member list lately. If an agent that is not a live member
+ * sends heartbeats for the region, the network may be partitioned. This list prevents a false alarm when that agent
+ * was a member a moment ago, and has merely restarted or stopped.
+ */
 export class RecentMembers {
   readonly #rememberedMs: number;
   /** When each agent last joined or left, by its URL. */

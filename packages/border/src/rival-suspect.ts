@@ -1,6 +1,7 @@
 /**
- * An agent that has sent a region's heartbeat to a router, although it is not a live member here. It has either died
- * since, or is running on the other side of a network partition.
+ * One agent of each region sends the region's heartbeats to a router (a global index server). Suppose that iad-1 asks
+ * the router, and learns that the last heartbeat came from iad-2, which iad-1 considers dead. iad-2 is now a "suspect".
+ * Either it died after that heartbeat, or it is still running on the other side of a network partition.
  */
 
 /** A heartbeat's age is only as exact as two hosts' clocks. */
@@ -14,7 +15,7 @@ export interface Suspect {
   readonly wasSeenAlternating: boolean;
 }
 
-/** A single heartbeat proves nothing, because its sender may have died since. */
+/** Whether the suspect has proved to be running, by sending more than the heartbeat that raised the suspicion. */
 export function hasKeptPublishing({ suspectedAtMs, lastHeartbeatMs, wasSeenAlternating }: Suspect): boolean {
   return wasSeenAlternating || lastHeartbeatMs > suspectedAtMs + MARGIN_MS;
 }

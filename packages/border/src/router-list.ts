@@ -36,7 +36,7 @@ export function afterAnswers(list: RouterList, answers: RouterAnswers): RouterLi
   if (answers.size === 0) return { ...list, silent };
   const routersListedBy = (apis: readonly string[]): string[] =>
     apis.flatMap((api) => answers.get(api) ?? []).toSorted();
-  // An address that answers stays, even if others call it dead: they may be cut off from it.
+  // Keep a learned router that has responded, even if no router lists it, because the others may be cut off from it.
   const running = [
     ...routersListedBy(configured),
     ...routersListedBy(learned),

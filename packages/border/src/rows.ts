@@ -5,6 +5,7 @@
  */
 import { type Hlc, partOf, PartSums } from "@patina/base";
 
+/** An app is `serving` in a region if one of its machines there is started, and is otherwise on `standby`. */
 export type PlacementClass = "serving" | "standby";
 
 export interface Row {
@@ -22,6 +23,7 @@ export interface Row {
 }
 
 export class Rows {
+  /** Increases with each restore of the region. It enters the checksums, so rows from before a restore do not match. */
   readonly #generation: number;
   readonly #rows = new Map<string, Row>();
   readonly #sums = new PartSums();

@@ -9,15 +9,15 @@ export class WithdrawnStamps {
   readonly #appsMax: number;
   readonly #stamps = new Map<string, Hlc>();
 
-  /** Beyond `appsMax`, the app removed longest ago is forgotten. Then an audit corrects its next row. */
+  /**
+   * Remembers the last `appsMax` removals. If a forgotten app returns, the index may ignore its row until the
+   * publisher's regular comparison with the index corrects that.
+   */
   constructor(appsMax: number) {
     this.#appsMax = appsMax;
   }
 
-  /**
-   * Records a removal. The index gives a removal one tick more than the row's own timestamp (see the database's
-   * `ObjectWrites`).
-   */
+  /** Records the removal of a row whose timestamp was `highWater`. The index dates the removal one tick later. */
   note(app: string, highWater: Hlc): void {
     this.#stamps.delete(app); // Keeps the map ordered by the last removal.
     this.#stamps.set(app, highWater + 1n);
@@ -25,9 +25,7 @@ export class WithdrawnStamps {
     if (this.#stamps.size > this.#appsMax && oldest !== undefined) this.#stamps.delete(oldest);
   }
 
-  /**
-   * The timestamp for a returning app's row: that of its data, or a later one if that would lose against the removal.
-   */
+  /** Returns the timestamp for a new row: that of the app's data (`highWater`), but always later than the removal. */
   next(app: string, highWater: Hlc): Hlc {
     const removedAt = this.#stamps.get(app);
     this.#stamps.delete(app);

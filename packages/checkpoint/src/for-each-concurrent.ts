@@ -5,8 +5,8 @@
 import { assert } from "@patina/base";
 
 /**
- * Calls `work` for each item, at most `concurrency` at a time, and takes an item from the source only when it can start. After
- * a failure no further item is started, running work is awaited, and the first failure is thrown.
+ * Calls `work` for each item, at most `concurrency` at a time, and takes an item from the source only when it can
+ * start. After a failure no further item is started, running work is awaited, and the first failure is thrown.
  */
 export async function forEachConcurrent<T>(
   items: AsyncIterable<T> | Iterable<T>,

@@ -6,7 +6,7 @@ import { AppError } from "@patina/base";
 
 export interface CheckpointLimits {
   /**
-   * Uncompressed bytes of an image per object. Larger objects need fewer requests; smaller ones lose less when an upload is
+   * A chunk's uncompressed size. Larger chunks need fewer requests, but smaller chunks lose less when an upload is
    * interrupted. 8 MiB is below every store's limit for a single PUT and costs 128 requests per GiB.
    */
   readonly chunkBytes: number;

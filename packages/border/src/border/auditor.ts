@@ -66,7 +66,7 @@ export class Auditor {
     }
     this.#isAuditWaiting = false;
     this.#auditedMs = now.monotonicMs;
-    // The outbox's apps have not reached the index yet, so they are left out of the comparison.
+    // Rows that are still in the outbox will differ from the index, but need no repair. Make `indexAudit` skip them.
     state.indexAudit.onRequested(this.#outbox.apps());
     this.#effects.push(this.#rounds.request(this.#outbox.preferred, state.summary));
     this.#effects.wakeAfter("audit", this.#config.auditMs, now);
@@ -99,7 +99,8 @@ export class Auditor {
     const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
     const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
     // `indexAudit` postpones the repair of a row that is newer than this agent's data, because this agent may be
-    // behind. It also postpones removals until the last round, so that the summary can recognise a mass removal.
+    // behind. It also saves all removals for the last round. Removing many apps needs an operator's confirmation, so
+    // the summary must see the total before it removes any.
     const filteredRows = indexAudit.compare(rows, neverReadableApps, now, round);
     // The summary checks these rows against its own apps, and queues a correction for each wrong or missing row.
     this.#keeper.stepSummary({ kind: "index", rows: filteredRows, parts: request.parts }, now);

@@ -1,4 +1,7 @@
-/** Builds the heartbeat with which a region tells a router that it is alive, and where its agents are. */
+/**
+ * Builds the heartbeat that one agent of a region sends to a router (a global index server) every few seconds. It says
+ * that the region is alive, at which URLs its agents can be reached, and how many apps it has.
+ */
 import { isUpFor, usableApi } from "@patina/base";
 import type { Summary } from "../summary.js";
 import type { Heartbeat } from "./messages.js";
@@ -10,6 +13,7 @@ export function heartbeatOf(view: RegionView, summary: Summary, apisMax: number)
   const agentUrls = [view.api, ...alive.map(({ api }) => api)];
   const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, apisMax);
   const latestWrite = view.regionHighWater();
+  // A region may publish only so many apps. Count the rest too, so that the router can tell that it lacks some.
   const appsBeyondLimit = summary.overflow.size;
   return { highWater: latestWrite, apis, agents: agentUrls.length, apps: summary.appCount + appsBeyondLimit };
 }

@@ -1,7 +1,11 @@
 /**
- * Holds back premature repairs of the global index. In an audit, a region's publishing agent reads the region's rows
- * from the index. `Summary`, the agent's own list of apps, then repairs every row that differs from the list. The rows
- * pass through this class on their way to `Summary`.
+ * One agent of each region regularly audits the global index. It reads the region's rows back, and `Summary`, the
+ * agent's own list of apps, repairs every row that differs from the list. The rows first pass through this class, which
+ * holds back three kinds of premature repair:
+ *
+ * - The agent has just published a change of the app, which had not reached the index when the row was read.
+ * - The row is newer than the agent's data, so the agent may be the one that is wrong.
+ * - The row would be removed, but it is not yet known how many other rows will be removed too.
  */
 import { amongParts as inBuckets, type IndexParts, type Now, partOf as bucketOf } from "@patina/base";
 import type { IndexRow } from "../summary-messages.js";
@@ -23,10 +27,7 @@ export class IndexAudit {
   readonly #parts: LocalRegion;
   /** The apps whose new rows may not have reached the index when it was read. Their old rows need no repair. */
   #justPublished = new Set<string>();
-  /**
-   * The wait of each app whose index row is newer than this agent's data. Such a row may reflect a change that has not
-   * replicated here yet, so the agent waits for the change before it repairs the row.
-   */
+  /** For each app whose index row is newer than the local data, since when this agent has been waiting to catch up. */
   #newer = new Map<string, NewerRow>();
   /** The index rows whose apps no longer exist here ("ghosts"). Their removal is held back until the last round. */
   #ghosts: IndexRow[] = [];

@@ -1,7 +1,10 @@
 /**
- * Tracks which of a region's apps have changed, so that the publisher can examine them and update the global index.
- * Users define in SQL what an app is, so the definition can change at run time, and can fail on some rows. Apps whose
- * names the routers would reject are left out.
+ * The queue of apps whose rows have changed in a region's database. The region's publishing agent works through the
+ * queue in small batches. It "examines" each app, which means reading whether the app is serving, on standby or gone,
+ * and then updates the global index.
+ *
+ * That reading uses SQL from the user's schema (the "definition"), which can change at run time, and can fail on some
+ * rows. An app whose name the index would reject is treated as gone.
  */
 import { appNameProblem } from "@patina/base";
 import type { PlacementClass } from "../rows.js";

@@ -15,6 +15,7 @@ export interface PublisherState {
   readonly indexAudit: IndexAudit;
 }
 
+/** `view` reads the region's database. `generation` increases each time the region is restored from a backup. */
 export function newPublisherState(view: RegionView, generation: number, config: BorderConfig): PublisherState {
   const summary = new Summary(config.summary, generation);
   return { summary, pending: new PendingApps(view), indexAudit: new IndexAudit({ view, summary, generation, config }) };

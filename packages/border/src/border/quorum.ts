@@ -1,7 +1,9 @@
 /**
- * Majority checks for a region's publisher, which must not trust its own data too far during a network partition.
- * `voters` are the members on the roster that have no recorded departure, whether or not they are running. A member
- * therefore stops counting once its departure is recorded, even before it is evicted.
+ * One agent of each region tells the global index which apps the region runs. If a network partition cuts that agent
+ * off from most members, its data may be stale. These checks tell the agent whether it is on the larger side.
+ *
+ * `voters` are the region's members, running or not, except those whose departure has been recorded. `seen` are the
+ * members that the agent can account for, including itself.
  */
 import type { NodeId } from "@patina/base";
 

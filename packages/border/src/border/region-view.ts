@@ -18,17 +18,17 @@ export interface RegionView {
   readonly api: string;
   /** True once this agent has caught up with its peers. */
   readonly hasSynced: boolean;
-  /** The version of the schema's definition of an app; undefined if there is none. */
+  /** Users define in SQL which rows make up an app. This is that definition's version, or undefined without one. */
   readonly definition: number | undefined;
-  /** The members on the roster that have no recorded departure, whether or not they are running. */
+  /** The node ids that count towards a majority: all members, running or not, that have no recorded departure. */
   voters(): readonly string[];
   /** All known members except this agent. */
   members(): readonly RegionMember[];
   /** All app names that occur in rows. */
   apps(): readonly string[];
   /**
-   * The app's class, or undefined if the region lacks the app. `unreadable` means that the schema's definition fails on
-   * its rows.
+   * Whether the app is `serving` or on `standby`, or undefined if the region lacks the app. `unreadable` means that the
+   * SQL definition fails on the app's rows.
    */
   classOf(app: string): PlacementClass | "unreadable" | undefined;
   /**

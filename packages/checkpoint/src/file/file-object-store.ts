@@ -6,7 +6,8 @@
  * directory, and unlinks the temporary file. link(2) fails if the name exists, so an object is never overwritten, and a
  * name never appears without its complete content.
  *
- * Hosts with different user ids share a store through the group of a setgid directory: see `access.ts`.
+ * Hosts with different user ids can share a store through the group of a setgid directory. Each new file therefore gets
+ * the group and permissions (`Access`) that its folder calls for.
  */
 import type { Stats } from "node:fs";
 import { type FileHandle, link, open, readdir, readFile, stat, unlink } from "node:fs/promises";

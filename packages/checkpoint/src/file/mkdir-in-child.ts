@@ -1,9 +1,10 @@
 /**
- * Creates a folder of a checkpoint store in a child process that already has the right umask and user.
+ * Several Unix users may share a directory of checkpoints, so a new folder in it needs a particular owner and mode.
+ * This file runs `mkdir` in a child process that already has the right user and umask. The folder then never has the
+ * wrong permissions, even after a crash or for a concurrent writer.
  *
- * The child needs only one system call, so the folder never has the wrong permissions, even after a crash or for a
- * concurrent writer. This process cannot do the same: its umask applies to all its threads, and under the systemd
- * units' `RestrictSUIDSGID=`, a later chmod(2) cannot keep the setgid bit.
+ * This process cannot do the same itself. Changing its umask would affect all its threads. A chmod(2) afterwards could
+ * not keep the setgid bit, because Patina's systemd units set `RestrictSUIDSGID=`.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -23,6 +24,7 @@ interface ParentFolder {
 export async function mkdirInChild({ path, handle }: ParentFolder, name: string, access: Access): Promise<boolean> {
   const script = `umask ${modesOf(access).umask} && exec mkdir -- "$0"`;
   const target = join(handle === undefined ? path : INHERITED_FOLDER, name);
+  // `owner` is set only when root creates a folder inside another user's folder.
   const user = access.owner === undefined ? {} : { uid: access.owner, gid: access.gid, env: {} };
   try {
     const child = spawn("/bin/sh", ["-c", script, target], {

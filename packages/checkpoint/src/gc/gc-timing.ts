@@ -7,11 +7,11 @@
  *     0 h              24 h                          96 h                  144 h
  *     marked           any member may sweep          no new sweep starts   the list is deleted
  *
- * - An upload that began before the list was written publishes its manifest within 12 h or not at all. The sweep
- *   therefore sees that manifest, and keeps its chunks.
- * - An upload that began later never uses a marked name, because names include the day of the upload, and marked
- *   objects are at least a day old (see `upload.ts`). Agents of 0.2.0 and earlier read the trash lists instead, and
- *   reuse no listed object.
+ * - An upload that began before the list was written finishes within 12 h or not at all. The sweep therefore sees the
+ *   new checkpoint, and keeps its chunks (the objects that hold its data).
+ * - An upload that began later never reuses a marked chunk, because a chunk's name includes the day of its upload, and
+ *   marked chunks are at least a day old. Agents of 0.2.0 and earlier read the trash lists instead, and reuse no listed
+ *   chunk.
  * - A sweep stops after 12 h, so none is still running when the list is deleted.
  */
 const HOUR_MS = 3_600_000;
@@ -23,7 +23,7 @@ export const UPLOAD_MS_MAX = GRACE_MS / 2;
 export const SWEEP_UNTIL_MS = 96 * HOUR_MS;
 export const SWEEP_MS_MAX = 12 * HOUR_MS;
 export const TRASH_FOR_MS = 144 * HOUR_MS;
-/** How long a claim (see `schedule/claim.ts`) is kept. This exceeds the longest period that members claim. */
+/** How long a claim is kept. A claim reserves a job, such as today's pruning, for one member, and must outlast it. */
 export const CLAIMS_FOR_MS = 48 * HOUR_MS;
 /**
  * A pin, which protects a checkpoint during a restore, expires at this age. The restore renews it three times as often.

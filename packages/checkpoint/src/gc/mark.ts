@@ -10,7 +10,10 @@ import { GRACE_MS, MARKED_MAX, SWEEP_UNTIL_MS } from "./gc-timing.js";
 import type { Inventory } from "./inventory.js";
 import { type Marked, writeTrashList } from "./trash-list.js";
 
-/** Writes a trash list if there is anything new to delete, and returns the list's content. */
+/**
+ * Writes a trash list if there is anything new to delete, and returns the list's content. `inventory` describes what
+ * the store holds, and `retention` divides its checkpoints into `keep` and `go`. `by` makes the list's name unique.
+ */
 export async function mark(
   objects: ObjectStore,
   cluster: string,
@@ -23,6 +26,7 @@ export async function mark(
   const isMarked = ({ key, modifiedAtMs }: StoredObject): boolean =>
     activeLists.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
   const neededChunks = new Set(retention.keep.flatMap(({ id }) => chunks.get(id) ?? []));
+  // Spare the chunks of the last day (`GRACE_MS`), which may belong to a checkpoint that is still being uploaded.
   const chunksToMark = (await objects.list(chunkPrefix(cluster))).filter(
     (it) => !neededChunks.has(it.key) && nowMs - it.modifiedAtMs >= GRACE_MS && !isMarked(it),
   );

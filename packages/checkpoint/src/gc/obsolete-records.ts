@@ -1,9 +1,6 @@
 /**
- * Finds the small bookkeeping objects that a cluster no longer needs. `sweep.ts` deletes them at the end of each run.
- *
- * - Claims (of a period's work), pins (of a running restore) and trash lists (of objects to delete) expire by age.
- * - Proofs (of a successful test restore) and damage markers are obsolete once their subject has been deleted.
- * - Spares (copies of the cluster's records) are obsolete once there are enough newer ones.
+ * Besides checkpoints, a cluster writes small bookkeeping objects to its object store. Each pruning run ends by
+ * deleting those that are no longer needed, and this file finds their keys.
  */
 import { checkpointOfKey, claimPrefix, pinPrefix, proofPrefix } from "../manifest/keys.js";
 import { obsoleteSpares } from "../manifest/spare.js";
@@ -22,12 +19,14 @@ export async function obsoleteRecordKeys(
     return listed.filter(({ modifiedAtMs }) => nowMs - modifiedAtMs > ageMs).map(({ key }) => key);
   };
   const checkpointIds = new Set(checkpoints.map(({ id }) => id));
+  // A proof records a checkpoint's successful test restore, and is obsolete once that checkpoint has been deleted.
   const oldProofs = await keysOlderThan(proofPrefix(cluster), GRACE_MS);
   const orphanedProofs = oldProofs.filter((key) => !checkpointIds.has(checkpointOfKey(key) ?? ""));
+  // These expire by age: lists of objects to delete, members' claims on jobs, and pins that protect a running restore.
   const lists = trashLists.filter(({ markedAtMs }) => nowMs - markedAtMs > TRASH_FOR_MS).map(({ key }) => key);
   const claims = await keysOlderThan(claimPrefix(cluster), CLAIMS_FOR_MS);
   const pins = await keysOlderThan(pinPrefix(cluster), PIN_FOR_MS);
-  const damageMarkers = await obsoleteDamageMarks(objects, cluster);
-  const spares = await obsoleteSpares(objects, cluster);
+  const damageMarkers = await obsoleteDamageMarks(objects, cluster); // Those whose damaged object is gone.
+  const spares = await obsoleteSpares(objects, cluster); // Backup copies of records that have enough newer copies.
   return [...claims, ...pins, ...orphanedProofs, ...lists, ...damageMarkers, ...spares];
 }

@@ -1,7 +1,9 @@
 /**
- * Prunes a cluster's old checkpoints, for an agent's daily maintenance and for `patina checkpoint prune`. Deletion
- * takes two runs, so that it cannot race with an upload (see `gc-timing.ts`). Each run sweeps (deletes) what an earlier
- * run put on a trash list, and then marks (lists) whatever the retention policy no longer keeps.
+ * Prunes a cluster's old checkpoints, for an agent's daily maintenance and for `patina checkpoint prune`.
+ *
+ * An object that looks unused may be needed by a checkpoint that is still uploading, so deletion takes two runs. The
+ * first run "marks" whatever the retention policy no longer keeps, by putting it on a trash list. At least a day later,
+ * another run "sweeps" (deletes) the listed objects that are still unused. Every run does both: it sweeps, then marks.
  */
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -18,21 +20,22 @@ export interface PruneOptions {
   readonly cluster: string;
   readonly policy: RetentionName;
   /**
-   * The ids of the checkpoints that members have announced in their database. They are used to cross-check the store's
-   * listing.
+   * The ids of the checkpoints that members have announced in their database. They reveal whether checkpoints are
+   * missing from the store's listing.
    */
   readonly noted: readonly string[];
   /** Letters and digits that distinguish simultaneous runs. They become part of the trash list's name. */
   readonly by: string;
   /** Only reports what would be deleted. */
   readonly isDryRun: boolean;
-  /** Prunes even if a safety check fails, and lifts the limit on the number of bases per run. */
+  /** Prunes even if a safety check fails, and lifts the limit on how many full checkpoints (bases) a run deletes. */
   readonly force: boolean;
 }
 
+/** `keep` and `go` list the checkpoints that are kept, and those that are to be deleted. */
 export interface PruneReport extends Pick<Retention, "asOfMs" | "keep" | "go"> {
   readonly cluster: string;
-  /** The reasons why pruning looks unsafe, from `safety-checks.ts`. */
+  /** The reasons why pruning looks unsafe, such as an announced checkpoint that the store lacks. */
   readonly objections: readonly string[];
   readonly isDryRun: boolean;
   readonly marked: { readonly manifests: number; readonly objects: number };

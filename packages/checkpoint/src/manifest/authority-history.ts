@@ -1,7 +1,9 @@
 /**
- * Works out which of a cluster's certificate authorities (CAs) have been replaced, and when. The source is the store's
- * owner records (see `owner.ts`), each of which lists the CAs that its writer trusted. A restore uses the result to
- * reject checkpoints that a host took after its CA was replaced.
+ * Works out which of a cluster's certificate authorities (CAs) have been replaced, and when. A restore needs this in
+ * order to reject checkpoints that a host took after its CA was replaced.
+ *
+ * When the CAs that a member trusts change, the member adds an "owner record" with those CAs to the object store. A
+ * rotation from CA A to CA B thus leaves the records [A], [A, B] and [B].
  */
 import { z } from "zod";
 
@@ -35,7 +37,7 @@ export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<strin
  * host that missed a step of a rotation, and still trusts only the old CA, would declare the new CA to be replaced.
  */
 export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
-  // For example, a rotation from A to B leaves the records [A] and [A, B]. For a member that trusts only B, the first
+  // Suppose that the records so far are [A] and [A, B], and this member now trusts only B. In that case, the first
   // record with a trusted CA is [A, B]. A also appears before that record, so it is older, and has been replaced.
   const firstTrustedAt = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));
   const firstTrustedRecord = oldestFirst[firstTrustedAt];

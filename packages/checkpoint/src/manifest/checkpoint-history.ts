@@ -1,5 +1,6 @@
 /**
- * Lists the older checkpoints that `ChainSearch` may fall back on, without those that a rollback has discarded.
+ * If a checkpoint is damaged, a restore falls back on an older one. This file lists the candidates, and leaves out the
+ * checkpoints that a rollback has discarded.
  *
  * Each restore starts a new numbered generation from an initial checkpoint. Suppose that generation 1 took A, B and C,
  * an operator rolled back to B, and generation 2 then took D. The history of D is D, the initial checkpoint, B and A.

@@ -108,8 +108,7 @@ export async function recordedGeneration(objects: ObjectStore, cluster: string):
 }
 
 /**
- * Like `recordedGeneration`, but also counts a record that survives only as a copy (see `spare.ts`). That costs two
- * more requests.
+ * Like `recordedGeneration`, but also counts a record that survives only in the spare. That costs two more requests.
  */
 export async function recordedOrSpareGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   return Math.max(await recordedGeneration(objects, cluster), generationInSpare(await readSpare(objects, cluster)));

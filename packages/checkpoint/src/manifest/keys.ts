@@ -8,7 +8,7 @@
  *     m/<id>.json                       a manifest, which describes a checkpoint and makes it exist. The id is
  *                                       g<generation>-<time>-<level>-<hash>, so later checkpoints sort last
  *     img/<first 2 of name>/<name>      a chunk of an image or a delta, named by its content (`contentName`).
- *                                       <name>.<copy> is one of several objects with that content: see `upload.ts`
+ *                                       <name>.<copy> has the same content, for example from another day's upload
  *     damaged/<first 2 of name>/<name>.json    marks that chunk's object as damaged
  *     damaged/m/<id>.json               marks a checkpoint that restores the wrong rows from intact objects
  *     claims/<generation>-<work>-<period>/<attempt>.json    reserves one run of a recurring job for one member
@@ -117,7 +117,7 @@ export function damagedKey(cluster: string, key: string): string | undefined {
   return key.startsWith(prefix) ? `${damagedPrefix(cluster)}${key.slice(prefix.length)}.json` : undefined;
 }
 
-/** Returns the key of the object that a damage marker refers to: a chunk, or the manifest of an unrestorable checkpoint. */
+/** Returns the key of the chunk or manifest that a damage marker refers to. */
 export function objectOfDamagedKey(cluster: string, key: string): string {
   const name = key.slice(damagedPrefix(cluster).length).replace(/\.json$/, "");
   return name.startsWith("m/") ? manifestKey(cluster, name.slice("m/".length)) : chunkPrefix(cluster) + name;

@@ -1,6 +1,6 @@
 /**
  * Lets `patina query` and `patina exec` accept SQL that begins with a `--` comment. The argument parser would mistake
- * such SQL for an option, so `main.ts` passes the arguments through this function first.
+ * such SQL for an option. A leading space prevents that, and does not change the SQL's meaning.
  */
 
 /** Prefixes a space to each argument that starts with `--` and has a line break, except for the values of `--param`. */

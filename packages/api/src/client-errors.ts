@@ -44,9 +44,7 @@ export function isMissingRoute(thrown: unknown): thrown is PatinaError {
   return thrown instanceof PatinaError && thrown.status === 404 && thrown.code === "bad-request";
 }
 
-/**
- * The error for an agent that lacks a route which this release declares, so that the path cannot simply be misspelt.
- */
+/** The error for a route that this release declares, but that the agent at `url` does not serve. */
 export function missingRoute(url: string, { message }: PatinaError): AppError {
   return new AppError("bad-request", `${url} runs an older release, or belongs to the other tier (${message})`, {
     hint: "Run `patina status`, which names the agents that need an upgrade.",

@@ -1,7 +1,9 @@
 /**
- * The replacements for `fetch` with which commands and agents call an agent's API. They trust the CAs of this process's
- * identity (`client-identity.ts`), and can add its credential to each request. They also support Unix sockets, and
- * agents that are reached through a tunnel instead of at their advertised URL.
+ * The replacements for `fetch` with which commands and agents call an agent's API. Each process has one identity, which
+ * supplies the CAs to trust and the credential to send.
+ *
+ * Callers always use an agent's advertised URL, such as `https://iad-1:7101`. The request goes to its "reachable" URL,
+ * which is normally the same, but can be a tunnel such as `https://localhost:9000`, or a socket (`unix:/PATH`).
  */
 import { OPERATION_HEADER } from "@patina/contract";
 import { ownError } from "./client-errors.js";
@@ -23,7 +25,6 @@ export type Sign = (request: {
 /** Like `fetch`, but it trusts this process's CAs, never times out on an idle response, and follows no redirects. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
   const { origin } = new URL(url);
-  // `reachableUrl` normally equals `origin`. It can also be a tunnel's URL, or `unix:/PATH`.
   const reachableUrl = reachableUrlOf(origin);
   const { method, headers, body: stream } = new Request(url, init);
   const isInMemory = typeof init.body === "string" || init.body instanceof Uint8Array;
@@ -56,9 +57,7 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
   const advertisedUrls = urls.map((url) => url.replace(/\/$/, ""));
 
   const chooseTargetAndCredential = async (url: string, method: string, body: Uint8Array | undefined) => {
-    // Split `https://iad-1:7101/v1/apps` into the agent's advertised URL and the path `/v1/apps`, so that a tunnel's
-    // URL, such as `https://localhost:9000`, can replace the first part. If no agent matches, the first part is empty,
-    // and `path` is the whole URL.
+    // Split `url` into an advertised URL and a path. If no agent matches, `path` is the whole URL, and is used as is.
     const advertisedUrl = advertisedUrls.find((it) => url.startsWith(`${it}/`)) ?? "";
     const reachableUrl = reachableUrlOf(advertisedUrl);
     const path = url.slice(advertisedUrl.length);

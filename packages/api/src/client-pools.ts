@@ -35,6 +35,7 @@ export function connectionsTo(api: string): Connections {
   const authorities = identity?.authorities() ?? currentCas?.authorities ?? NO_FLEET_CAS;
   if (currentCas?.authorities !== authorities) currentCas = { authorities, pools: new Map() };
   const cluster = identity?.clusterOf?.(api);
+  // Behind a tunnel, the URL may say `localhost`, so the certificate is checked against the agent's real host name.
   const expectedName = expectedNameAt(api);
   // The pool must keep these CAs, even if `currentCas` is replaced later.
   const poolCas = currentCas;

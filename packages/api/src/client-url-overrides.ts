@@ -14,7 +14,8 @@ export function reachThrough(advertised: string, reachableUrl: string): void {
 }
 
 /**
- * Makes clients verify the certificate at `url` against `name`, and sign their identity only for an agent of that name.
+ * Declares that `url`, such as `https://localhost:9000`, leads to the host `name`, such as `iad-1.internal`. Clients
+ * then check the server's certificate against that name, and address their signed credential to it.
  */
 export function expectName(url: string, name: string): void {
   names.set(url, name);

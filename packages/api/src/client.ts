@@ -161,7 +161,8 @@ export class PatinaClient {
 
   /**
    * Writes the objects of an NDJSON text. Errors have `committed_lines` in their details, and `line` if one line
-   * is at fault. With `continue`, invalid lines are left out, and the result lists them.
+   * is at fault. With `continue`, invalid lines are left out, and the result lists them. `types` says whether each
+   * value must convert to its column's type, or is left to SQLite's lax rules.
    */
   async load(
     table: string,

@@ -65,10 +65,13 @@ export interface AgentPort {
    * Returns what a new schema would change, and the write that applies it. There is no write if nothing would change.
    */
   planSchema(sql: string, ignored: readonly string[]): PlannedSchema | Promise<PlannedSchema>;
-  /** The write that erases hidden tables and columns. Throws `bad-request` for names that are not hidden. */
+  /**
+   * Removing a table or column from the schema only hides it. This returns the write that erases its data, and throws
+   * `bad-request` for a name that is not hidden.
+   */
   planDrop(names: readonly string[]): RowWrite;
   /**
-   * The roster: the nodes that the cluster waits for until they are evicted, each with its worker name if it has one.
+   * The roster: all nodes that have joined and have not been evicted, even if they are down, with their worker names.
    */
   enlisted(): readonly { readonly nodeId: NodeId; readonly worker: string | null }[];
   /** Returns the write that evicts a node, or undefined if the node is not on the roster. */

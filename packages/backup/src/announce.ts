@@ -1,12 +1,13 @@
 /**
- * Tells all members of a cluster about a new checkpoint, or about a base (full checkpoint) that has passed a test
- * restore. Each announcement is a row in a replicated table, so members know what is due without asking the store.
+ * Any member of a cluster may take its next checkpoint (backup). To know what is due without asking the object store,
+ * the members announce their checkpoints in a replicated table. The table has one row per `level`, with the newest
+ * checkpoint's id (`manifest`). The levels are `base` for a full checkpoint, several for deltas, and `verified` for a
+ * base that has passed a test restore.
  */
 import { isFutureDated, type Manifest, partsOfId, type Proof } from "@patina/checkpoint";
 import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
 import type { RunningAgent } from "./running-agent.js";
 
-/** Announces a new checkpoint to all members, through a replicated table. */
 export async function announce(driver: RunningAgent, database: ReplicatedDatabase, manifest: Manifest): Promise<void> {
   const { id, level, takenAtMs: atMs } = manifest;
   await write(driver, database, { level, manifest: id, atMs });

@@ -35,6 +35,7 @@ export class Backlog {
     return this.#changedAtMs;
   }
 
+  /** Call this regularly with the latest checkpoint that any member has announced, if there is one. */
   update(newest: CheckpointNote | undefined, nowMs: number): void {
     const { manifest: id = NO_CHECKPOINT, atMs = nowMs } = newest ?? {};
     const digest = this.#options.database.digest();

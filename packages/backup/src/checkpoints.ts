@@ -1,7 +1,7 @@
 /**
- * Implements the checkpoint routes of an agent's API, behind commands such as `patina checkpoint create` and `verify`.
- * It forwards each request to the parts that `service.ts` has set up, and reports failures to the agent's log and
- * metrics. A "drill" is a test restore, and a "proof" is the record of its success.
+ * Implements the checkpoint (backup) routes of an agent's API, behind commands such as `patina checkpoint create` and
+ * `verify`. It forwards each request to the agent's backup service, and reports failures to the agent's log and
+ * metrics. A "base" is a full checkpoint, a "drill" is a test restore, and a "proof" is the record of its success.
  */
 import type { CheckpointsPort } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
@@ -24,6 +24,7 @@ export interface CheckpointParts {
   readonly objects: ObjectStore;
   readonly cluster: string;
   readonly takeBase: () => Promise<Manifest>;
+  /** The thread that finds the changes beyond a checkpoint, given the checkpoint's transactions (`holdings`). */
   readonly deltas: DeltaThread;
   readonly drill: (id: string) => Promise<Proof>;
   /** Returns the members' announcements of their newest checkpoints. */

@@ -22,7 +22,7 @@ export async function refuseForeignDatabase(
   objects: ObjectStore | undefined,
   path = join(nodeDir, DATABASE_FILE),
 ): Promise<void> {
-  if (credentials === undefined) return;
+  if (credentials === undefined) return; // Without TLS, there is no CA by which to tell fleets apart.
   const recorded = readFleetRecord(path);
   const ownIdentity = fleetIdentityOf(credentials);
   if (recorded === undefined || recorded.authorities.some((it) => ownIdentity.authorities.includes(it))) return;
@@ -56,7 +56,8 @@ async function isKnownTo(
 ): Promise<boolean | undefined> {
   const { known } = await authoritiesOf(objects, cluster);
   if (!ownIdentity.authorities.some((it) => known.has(it))) return undefined;
-  // The recorded node's writes in the checkpoints count as evidence only if that node is this agent.
+  // `checkOwnership` recognises the database by its CAs, or by finding its node's writes in the backups. The second
+  // test counts only if that node is this agent.
   const nodes = recorded.node === ownIdentity.node ? [recorded.node] : [];
   return (await checkOwnership(objects, cluster, { authorities: recorded.authorities, nodes })) === "own";
 }

@@ -1,6 +1,6 @@
 /**
- * What a listener tells the access guard about a request: who sent it and to which address (`ApiRequest`), and which
- * permission it needs (`RequestedAccess`).
+ * Every API request passes an access check (the "guard") before its route runs. These types are that check's input: who
+ * sent the request and to which address (`ApiRequest`), and which permission it needs (`RequestedAccess`).
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
@@ -34,8 +34,8 @@ export interface ApiRequest {
 
 /** The access that a request needs. */
 export interface RequestedAccess extends Need {
-  /** Method and route, for the list of unfit callers. */
+  /** The method and route, such as `GET /readyz`. Operators see it in the list of callers that lack a permission. */
   readonly route: string;
-  /** Set if the listener requires credentials regardless of `api.access`. */
+  /** Set if the listener requires credentials even if the setting `api.access` does not enforce them. */
   readonly isStrict?: boolean;
 }

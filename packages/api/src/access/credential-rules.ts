@@ -1,6 +1,6 @@
 /**
- * What the authentication of tokens and of certificates has in common: its result, the look-ups that the daemon
- * provides for it, and the rule that even a cached caller is checked for expiry and revocation at every request.
+ * An API caller proves its identity with a token or a certificate. Verifying either is slow, so the result is cached,
+ * but expiry and revocation are still checked at every request. This file has what both kinds of credential share.
  */
 import type { Addressee } from "@patina/security";
 import type { Caller } from "../rights.js";
@@ -20,9 +20,9 @@ export type UsedCredential =
 
 export interface IdentifierOptions extends TokenRules {
   readonly tokenOf: (id: string) => StoredToken | undefined;
-  /** True for another port of this agent's host, where an agent of the other tier may listen. */
+  /** Whether a signed header was addressed to another port of this host, and so perhaps to a second agent here. */
   readonly isNeighbour?: (addressee: Addressee) => boolean;
-  /** Is called for every request, and for every periodic check of an open stream, so it has to be cheap. */
+  /** Records that a credential is in use. It runs for every request and recheck of a stream, so it has to be cheap. */
   readonly onUsed?: (used: UsedCredential) => void;
 }
 

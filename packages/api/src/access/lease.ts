@@ -1,6 +1,6 @@
 /**
- * The access guard gives each admitted API request a _lease_, which tells the route who is calling, and signals when
- * its work should stop. These leases are unrelated to the leases of registrars.
+ * An API request that has passed the access check gets a _lease_, which lasts as long as the request. It tells the
+ * route who is calling, and signals when the route's work should stop.
  */
 import type { Caller } from "../rights.js";
 
@@ -17,8 +17,9 @@ export interface Lease {
   readonly share: string;
   /** Whether the caller's SQL may read the table of tokens. */
   readonly mayReadSecrets: boolean;
-  /** The caller's address, and the header that names its operation. Both are recorded in the event log. */
+  /** The caller's address, for the event log. */
   readonly from?: string | undefined;
+  /** The header with which a CLI command labels all its writes, so that the event log shows them as one event. */
   readonly operation?: string | undefined;
   /** Aborts when the response is complete, the client has disconnected, or the credential has become invalid. */
   readonly signal: AbortSignal;

@@ -47,7 +47,8 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
     const { at: route, path, right, isSigned, checksApps, guestsAt } = declared;
     const { incoming, outgoing, anonymous } = c.env as ServerBindings;
 
-    // The sender signs each request to such a route, and the tier verifies that signature in place of the guard.
+    // A region signs each request with which it publishes its apps to the global index. That signature replaces the
+    // usual credential, so the guard only checks that this agent has not been revoked itself.
     if (isSigned === true) {
       guard.assertServes();
       const share = await must(checkSigned, `a check of ${route}`)(c);
@@ -61,7 +62,7 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
       route,
       checksApps,
       app,
-      // Guests are members of other clusters. `guestsAt` names the tier whose agents let them use this route.
+      // Guests are members of other clusters. `guestsAt` says whether regional or global agents admit them here.
       isForGuests: guestsAt === tier,
     });
     c.set(LEASE_KEY, lease);
@@ -96,8 +97,8 @@ export function leaseOf(c: Context): Lease {
 }
 
 /**
- * Throws `right-missing` if the caller's token is limited to other apps. Routes with `checksApps` must call this
- * themselves.
+ * Throws `right-missing` if the caller's token is limited to other apps. The middleware can check only an app that the
+ * path names. A route that finds the app elsewhere, for example in a row, declares `checksApps` and calls this.
  */
 export function assertOwnApp(caller: Caller, app: string | undefined): void {
   if (caller.apps !== undefined && !matchesApp(caller.apps, app))

@@ -42,7 +42,7 @@ export interface Extension {
 export interface StoredToken {
   readonly id: string;
   readonly name: string;
-  /** The token's permission and any limit to certain apps, in the format of `scopeText`. */
+  /** The token's permission and any limit to certain apps, such as `read` or `read blog,shop`. */
   readonly right: string;
   /** The SHA-256 hash of the token's text, in hex. */
   readonly hash: string;

@@ -72,6 +72,7 @@ function inParts(list: readonly unknown[]): unknown[][] {
   return Array.from({ length }, (_, n) => list.slice(n * CHECKED_AT_ONCE, (n + 1) * CHECKED_AT_ONCE));
 }
 
+/** `place` is appended to the message, to say where in the body the invalid value is. */
 export function mismatch({ hint }: Route, error: z.ZodError, place = ""): AppError {
   return new AppError("bad-request", `the body does not match this route: ${z.prettifyError(error)}${place}`, {
     hint: hint ?? "`GET /v1/openapi.json` describes the route.",

@@ -84,7 +84,8 @@ export function agentRoutes(options: AgentRoutes): Hono {
   const { events } = options.agent;
   if (options.onAnswered !== undefined) app.use(timeRoutes(options.monotonicMs, options.onAnswered));
   app.use(endBodyOfHead);
-  // This comes before the guard, because an agent that is behind may not have received the caller's token yet.
+  // Tell clients if this agent is still catching up, so that they can use another one. This comes before the guard,
+  // which would reject a valid token that has not been replicated here yet.
   app.use(tellIfBehind(options.hasCaughtUp));
   if (options.guard !== undefined) app.use(guardRoutes(options.guard, tier, options));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));

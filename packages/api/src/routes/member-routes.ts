@@ -1,7 +1,9 @@
 /**
  * The API routes about a cluster's members and its place in the fleet. They list the members, evict a dead member, and
- * tell commands which routers and object store this agent uses, so that a command can reach the whole fleet from one
- * agent. The cluster keeps a _roster_ of its members (`enlisted`), and waits for each of them until it is evicted.
+ * tell commands which routers (global index servers) and object store this agent uses.
+ *
+ * There are two lists of members. Gossip (`members`) knows who is alive. The _roster_ (`enlisted`) is stored in the
+ * database, and keeps a dead member until it is evicted, because the member may return and need to catch up.
  */
 import { AppError, isUpFor, type NodeId } from "@patina/base";
 import { API } from "@patina/contract";
@@ -33,6 +35,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     return { cluster: agent.cluster.name, role, global: globalApis(), ...standalone, ...storeFields, down };
   });
 
+  // `patina fleet move-store` calls this at each agent, to switch it to another object store.
   serve(app, API.stepStoreMove, async (c) => {
     const { store } = agent.fleet;
     if (store !== undefined) return store.stepMove(await bodyOf(c, API.stepStoreMove));

@@ -1,7 +1,7 @@
 /**
  * The API routes that read and write rows as JSON objects, without SQL, under `/v1/tables/:table/rows`. `GET` reads one
  * object by its key, `PUT` takes one object or a list, and `DELETE` takes keys. Each request is one transaction, and an
- * unchanged object creates no new version. With the content type `application/x-ndjson`, `PUT` and `DELETE` take a
+ * unchanged object is not replicated anew. With the content type `application/x-ndjson`, `PUT` and `DELETE` take a
  * stream of any length (a _load_), which is written in many transactions. `on_error=continue` then skips invalid lines
  * and reports them.
  */
@@ -66,7 +66,7 @@ function readObject(c: Context, agent: ObjectsPort): GivenAnswer<typeof API.getO
   if (found === undefined) {
     throw new AppError("row-absent", `${table} has no object with this key`, { hint: "PUT one to create it." });
   }
-  assertOwnApp(leaseOf(c).caller, found.app);
+  assertOwnApp(leaseOf(c).caller, found.app); // The caller's token may be limited to certain apps.
   if (found.tag !== undefined) c.header("etag", etagOf(found.tag));
   return Object.fromEntries(Object.entries(found.values).map(([column, value]) => [column, valueToJson(value)]));
 }
@@ -87,6 +87,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, action: RowAction): 
   const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps }, leaseOf(c));
   if (!outcome.ok) throw outcome.error;
   if (outcome.tag !== undefined) c.header("etag", etagOf(outcome.tag));
+  // `actor_id` identifies this agent's database, and `version` is the transaction's number there, if rows changed.
   return {
     rows_changed: outcome.rows.length,
     version: outcome.change?.version ?? null,

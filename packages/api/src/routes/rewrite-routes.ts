@@ -30,7 +30,8 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
     const answer = await rewrite(batch);
     // `left` lists the rows that were not rewritten.
     const rows = batch.rows.length - answer.left.length;
-    if (rows > 0 && !isReported(c)) await events.count(leaseOf(c), { action: "undo", subject: batch.table }, rows);
+    if (rows > 0 && !isLoggedByCaller(c))
+      await events.count(leaseOf(c), { action: "undo", subject: batch.table }, rows);
     return answer;
   });
   serve(app, API.listSalvage, async () => ({ files: await salvage.list() }));
@@ -39,7 +40,7 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
   });
   serve(app, API.dismissSalvage, async (c) => {
     await salvage.dismiss(c.req.param("id"));
-    if (!isReported(c)) await events.done(leaseOf(c), { action: "dismiss", subject: "salvaged rows" });
+    if (!isLoggedByCaller(c)) await events.done(leaseOf(c), { action: "dismiss", subject: "salvaged rows" });
     return { dismissed: c.req.param("id") };
   });
 }
@@ -48,6 +49,6 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
  * Whether the command reports its whole undo, replay or dismissal to the event log itself. Such a command sends an
  * operation id. Commands of earlier releases send none, so the agent records the event for them.
  */
-function isReported(c: Context): boolean {
+function isLoggedByCaller(c: Context): boolean {
   return new URLSearchParams(leaseOf(c).operation).has("id");
 }

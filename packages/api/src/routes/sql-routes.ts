@@ -24,7 +24,8 @@ export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => num
 
   serve(app, API.query, async (c) => {
     const startedMs = monotonicMs();
-    // At a router, the tier's own route handles a query with `scope`, so such a query gets here only at a worker.
+    // `scope` asks for a query across regions. A router (a global agent) handles that in an earlier route, so such a
+    // query gets here only at a regional agent.
     if (c.req.query("scope") !== undefined)
       throw new AppError("bad-request", "a worker cannot query other regions", {
         hint: "Ask a router, or leave scope out.",
@@ -48,6 +49,7 @@ export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => num
   });
 }
 
+/** `origin` identifies this agent's database, and `version` is the transaction's number there, if rows changed. */
 function transactionAnswer(
   outcome: WriteOutcome,
   origin: string,

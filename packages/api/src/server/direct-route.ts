@@ -32,8 +32,8 @@ type Listener = (request: IncomingMessage, response: ServerResponse) => void;
 type Framework = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 
 /**
- * Returns a request listener that tries the direct route first, for callers that pass `isReader`. The responses equal
- * the framework's, except for the order of headers.
+ * Returns a request listener that tries the direct route first. That route skips the framework's access check, so
+ * `isReader` must confirm that the caller may look up every app. Both paths respond alike, except for header order.
  */
 export function withFastPath(
   direct: DirectRoute,

@@ -34,8 +34,8 @@ export interface Protocol {
 export interface PortOptions {
   readonly certificate?: Certificate | undefined;
   /**
-   * Whether the limit on connections is shared fairly among callers; see `ConnectionSlots`. This requires that the
-   * access guard checks the port's requests.
+   * If set, a full port makes room for a new caller by closing a connection of the caller that has the most. This works
+   * only if the port's requests pass the API's access check, which identifies the callers.
    */
   readonly isShared?: boolean;
   /** Is called if a connection cannot be accepted. The port stays open. */

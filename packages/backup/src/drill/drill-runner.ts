@@ -1,7 +1,7 @@
 /**
  * Runs an agent's test restores ("drills") one at a time, each in a child process so that the agent stays responsive.
- * `drill.ts` does the actual work. This file also deletes the temporary copies that an interrupted test restore leaves
- * behind.
+ * A drill restores a checkpoint (backup) beside the agent's data directory, `nodeDir`. This file also deletes the
+ * copies that interrupted drills leave there.
  */
 import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -32,7 +32,10 @@ export class DrillRunner {
     this.#settings = settings;
   }
 
-  /** Throws `too-many` when the queue is full, and the error of a failed restore. */
+  /**
+   * Tests the checkpoint `which` (an id, a time or `latest`), and returns the record of its success. Throws `too-many`
+   * when the queue is full, and the error of a failed restore.
+   */
   async run(which: string): Promise<Proof> {
     return (await this.#worker.run({ ...this.#settings, ...this.#location, which })) as Proof;
   }

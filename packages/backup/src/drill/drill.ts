@@ -80,6 +80,7 @@ async function recordDamage({ objects, cluster, which }: Drill, damage: AppError
 async function perform(options: Drill): Promise<Proof> {
   const { objects, cluster, nodeDir, nodeId, livePath, monotonicMs } = options;
   const beganMs = monotonicMs();
+  // The chain is a full checkpoint (the base), followed by the deltas that lead to the chosen checkpoint.
   const chain = await readChain(objects, cluster, options.which);
   const { tookMs, sampled } = await restoreAside(
     { objects, chain, prefix: `${nodeDir}.drill-`, isInWorker: true, isTest: true },

@@ -1,8 +1,10 @@
 /**
- * Keeps a file in the data directory with the ids of checkpoints whose writes this agent lacks, but may still receive
- * from a member. Without the file, a restarted agent would forget them, because its own newer checkpoints soon hide
- * them in the store's listing. The ids cannot be recorded under `lost/` in the store instead, because agents of 0.3.0
- * report every record there as data loss.
+ * An agent may find a checkpoint (backup) with writes that it lacks, for example one that a partitioned host took. The
+ * agent must keep track of that checkpoint until the writes arrive. After a restart it would not find the checkpoint
+ * again, because it scans only the newest ones, so it saves the ids in a file in its data directory.
+ *
+ * The ids cannot go under `lost/` in the object store instead, because agents of 0.3.0 report every record there as
+ * data loss, although these writes may still arrive.
  */
 import { readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";

@@ -1,6 +1,7 @@
 /**
- * Decides when an agent checks the backup for writes that it lacks: at startup, at its turn among the members, and
- * more often while something is wrong.
+ * A cluster's backup can have writes that an agent lacks, for example if the only host that had them has died. Checking
+ * for that costs requests to the object store, so an agent checks only at startup, at its turn among the members, and
+ * more often while something is wrong. This class keeps that schedule.
  */
 import { CheckTurns } from "../schedule/check-turns.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
@@ -25,14 +26,14 @@ export class CheckTiming {
 
   /** Returns whether a check is due. If it is this agent's turn, the call uses that turn up. */
   takeDueCheck(areWritesMissing: boolean): boolean {
-    const { clock, takesTurns, others } = this.#options;
+    const { clock, takesTurns: hasBackupSchedule, others: otherMembers } = this.#options;
     const nowMs = clock.estimateMs();
-    if (takesTurns && this.#turns.take(nowMs)) return true;
+    if (hasBackupSchedule && this.#turns.take(nowMs)) return true;
     if (this.#lastStartedAtMs === undefined) return true;
 
     const needsRetry = this.isPendingOrFailed || areWritesMissing;
     if (!needsRetry) return false;
-    const pauseMs = CHECK_AGAIN_MS * Math.max(1, others().length / CHECKS_PER_INTERVAL_MAX);
+    const pauseMs = CHECK_AGAIN_MS * Math.max(1, otherMembers().length / CHECKS_PER_INTERVAL_MAX);
     return Math.abs(nowMs - this.#lastStartedAtMs) >= pauseMs; // The clock may have been set back.
   }
 

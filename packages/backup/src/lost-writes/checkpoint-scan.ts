@@ -1,6 +1,7 @@
 /**
- * Scans the object store for checkpoints with writes that this agent lacks. The scan reads only each checkpoint's
- * manifest, which lists the checkpoint's transactions and has a digest (hash) of its rows. One scan is three calls:
+ * If a partitioned host backs up its writes and then dies, those writes exist only in its checkpoints. This class scans
+ * the object store for such checkpoints, with writes that this agent lacks. It reads only each checkpoint's manifest,
+ * which lists the checkpoint's transactions and has a digest (hash) of its rows. One scan is three calls:
  *
  * 1. `readNewManifests` reads the manifests that have appeared since the previous scan.
  * 2. `withMissingWrites` selects the checkpoints that matter.
@@ -71,9 +72,8 @@ export class CheckpointScan {
     // A restore rejects a checkpoint if its host was revoked, its CA was replaced, or its timestamps lie in the future.
     const revokedHosts = revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name);
     const replacedCas = (await authoritiesOf(objects, database.cluster.name)).ended;
-    // These settings make `rejectionCheck` compare each checkpoint's timestamps with `nowMs`.
-    const noFutureTimestamps = { clock: { nowMs, behindMs: 0 }, hasMembers: false };
-    const whyRejected = rejectionCheck({ ...noFutureTimestamps, revoked: revokedHosts, ended: replacedCas });
+    const rejectTimesAfterNow = { clock: { nowMs, behindMs: 0 }, hasMembers: false };
+    const whyRejected = rejectionCheck({ ...rejectTimesAfterNow, revoked: revokedHosts, ended: replacedCas });
     const trusted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
     return this.#withDifferentRows(trusted);
   }
@@ -98,8 +98,8 @@ export class CheckpointScan {
   }
 
   /**
-   * Makes later scans skip the checkpoints that members have announced, which saves requests. Call it every few
-   * seconds. It does nothing before the first scan.
+   * Makes later scans skip announced checkpoints. If a member's announcement has reached this agent by replication, its
+   * writes can get here too. Call this every few seconds. It does nothing before the first scan.
    */
   skipAnnounced(): void {
     // An announcement's `manifest` field holds the checkpoint's id.

@@ -1,6 +1,6 @@
 /**
  * The messages that `patina status` shows when a checkpoint has writes which an agent lacks, for example after its disk
- * was restored from an old snapshot. `lost-writes-watch.ts` detects that situation, and chooses the message.
+ * was restored from an old snapshot. A checkpoint is a backup, and its "taker" is the host that wrote it.
  */
 import type { LostWrites, Manifest } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
@@ -25,8 +25,8 @@ export function lostFinding(
 }
 
 /**
- * The message for a removed node, or a clone of this host, that is still taking checkpoints. A restore would not help
- * yet.
+ * The message for a removed node, or a clone of this host, that is still taking checkpoints. It suggests no restore,
+ * because more writes will go missing for as long as that host runs apart from the cluster.
  */
 export function growingFinding({ id, by }: Manifest, isOwnNode: boolean): string {
   const taker = isOwnNode ? "Another copy of this host" : `The removed node ${by.node}`;

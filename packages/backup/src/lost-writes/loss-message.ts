@@ -1,6 +1,8 @@
 /**
- * Chooses the warning that `patina status` shows when the backup has writes which this agent lacks. The evidence is
- * either a branch (a series of checkpoints) that this agent has found, or a note that a member left in the store.
+ * A partitioned host keeps backing up writes that no other member has received, in a series of checkpoints called a
+ * branch. This file chooses the warning about such writes for `patina status`, or none while they may still arrive.
+ * `branches` are those that this agent has found itself. `notes` are the losses that any member has recorded in the
+ * object store.
  */
 import { includes as hasAllWritesOf, type LostWrites, type Manifest } from "@patina/checkpoint";
 import { revokedNodesIn } from "../shut-out-watch.js";

@@ -11,9 +11,8 @@ import type { MissingBranches } from "./missing-branches.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
 /**
- * How often a member reads the notes. The member must learn of lost writes within two hours, before it purges the
- * tombstones that a restore would need. Members take turns at checking the backup, and in a large cluster a member's
- * turns are too far apart, so its own checks are not enough.
+ * How often a member reads the notes. It must learn of lost writes within two hours, or it purges the records of
+ * deleted rows (tombstones) that restoring those writes would need.
  */
 const READ_NOTES_EVERY_MS = 3_600_000;
 

@@ -1,7 +1,12 @@
 /**
- * Detects that the backup has writes which this agent lacks. That happens if the agent's disk was restored from an old
- * snapshot, or if the only member with those writes has died. The watch does not restore the writes. It warns in
- * `patina status`, and tells the other members by leaving a note in the object store.
+ * Detects that the backup has writes which this agent lacks. Suppose that iad-2 is partitioned, saves its writes in a
+ * checkpoint in the object store, and dies. (A disk that is reset to an old snapshot has the same effect.) This agent:
+ *
+ * 1. finds that checkpoint in a periodic check (`#scan`);
+ * 2. tracks it until the writes either arrive or count as lost (`#missing`);
+ * 3. if they are lost, leaves a note in the store for the other members (`#notes`), and warns in `patina status`.
+ *
+ * Restoring the writes is left to the operator.
  */
 import { SharedRuns } from "../shared-runs.js";
 import { CheckTiming } from "./check-timing.js";
@@ -15,13 +20,12 @@ export class LostWritesWatch {
   readonly #timing: CheckTiming;
   /** Keeps the runs of `#check` from overlapping. */
   readonly #checks = new SharedRuns(async () => this.#check());
-  /** Reads the descriptions (manifests) of new checkpoints, and compares them with this agent's database. */
   readonly #scan: CheckpointScan;
-  /** The checkpoints with missing writes. Of each series, only the last checkpoint (the "tip") is kept. */
+  /** If iad-2 took a series of checkpoints, only the last one (the "tip") is tracked. */
   readonly #missing: MissingBranches;
   /**
-   * Reads and writes the notes. While writes are missing, `#notes` also keeps the database from purging tombstones.
-   * Without the tombstones, restoring the missing writes could bring back rows that were deleted since.
+   * While writes are missing, this also keeps the database from purging its records of deleted rows (tombstones).
+   * Without them, restoring the missing writes could bring back rows that were deleted since.
    */
   readonly #notes: LossNotes;
 

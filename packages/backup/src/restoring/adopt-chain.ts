@@ -1,15 +1,17 @@
 /**
- * Turns the downloaded files of a checkpoint into a database that a node can use. It applies the deltas to the base
- * image, and checks the digest at each step. The database either stays in the checkpoint's generation, or starts the
- * new generation that an operator's restore has opened.
+ * Turns a downloaded backup into a database that a node can use. The backup is a chain: a full copy of the database
+ * (the base, in the file `imagePath`), followed by deltas. Each delta is applied to that file, and the hash of all rows
+ * (the digest) is checked at each step.
  */
 import { type Hlc, hlcFromMs } from "@patina/base";
 import { damageIn, type FetchedDelta, type GenerationRecord, isDamage, type Manifest } from "@patina/checkpoint";
 import { adoptImage } from "@patina/database";
 
 /**
- * `opened` is the record of the generation to start. Without it, the database stays in the checkpoint's generation.
- * With `isTest`, every row is hashed, even if that was already done when the base was taken.
+ * An operator's restore starts a new numbered "generation" of the cluster. If `opened` has the record of one, the
+ * database joins it. Otherwise, as for a host that has merely lost its disk, it keeps the backup's generation.
+ *
+ * A `scrubbed` base had every row hashed when it was taken, so only a test restore (`isTest`) does that again.
  *
  * Throws `checkpoint-damaged`, naming the damaged checkpoint of the chain.
  */

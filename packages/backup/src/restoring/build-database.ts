@@ -19,8 +19,8 @@ export interface ChosenCheckpoints extends Pick<StartOptions, "say"> {
   /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
   readonly guard?: GuardedSearch;
   /**
-   * The ids of the checkpoints that this agent has refused, for use without `guard`. That is the case if the agent has
-   * found no trusted branch, and restores the checkpoint that the operator chose instead.
+   * If that search has found no trusted branch, the agent falls back on the checkpoint that the operator chose. There
+   * is then no `guard`, and this field has the ids that the search refused.
    */
   readonly refused?: readonly string[];
 }
@@ -41,7 +41,7 @@ export async function buildDatabase(
   //    may have the only copy of iad-2's last writes.
   if (search !== undefined) await mergeRelayed(image, search, temporaryRestore);
   // 4. Save the remaining rows of all refused checkpoints to files beside the database. The operator's restore command
-  // has made its own search, and may have refused other checkpoints than this agent.
+  //    has made its own search, and may have refused other checkpoints than this agent.
   const refusedByThisAgent = chosen.refused ?? search?.refusedIds ?? [];
   const refusedByRestoreCommand = operatorRestore?.refused ?? [];
   await salvageRefused(objects, image, [...refusedByThisAgent, ...refusedByRestoreCommand], say);

@@ -1,4 +1,7 @@
-/** A restore takes a node's database back in time. This carries over from the old database what must not be undone. */
+/**
+ * A restore replaces a host's database with one built from a backup. Two things must not go back in time with it, and
+ * are copied over from the old database: revocations, and any of the host's own rows that were removed in its absence.
+ */
 import type { ObjectStore } from "@patina/checkpoint";
 import { revokeIn } from "@patina/database";
 import { newNodeId } from "@patina/system";
@@ -13,6 +16,6 @@ export async function carryOverRows(
   const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
   revokeIn(newDatabasePath, revocations, writer);
 
-  // If the region removed this worker automatically while it was unreachable, the checkpoint lacks the worker's rows.
+  // A region can automatically remove a host that stays unreachable. The backup then lacks this host's rows.
   keepOwnRows(oldDir, newDatabasePath, say);
 }

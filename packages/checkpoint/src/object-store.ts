@@ -34,8 +34,8 @@ export interface ObjectStore {
   /** The URL that opens this store, for messages. Never contains credentials. */
   readonly url: string;
   /**
-   * Creates the complete object or nothing. Of several concurrent calls for one key exactly one creates it, and the others
-   * change nothing. Both results mean that the object is durable.
+   * Creates the complete object or nothing. Of several concurrent calls for one key exactly one creates it, and the
+   * others change nothing. Both results mean that the object is durable.
    */
   putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists">;
   get(key: string): Promise<Uint8Array | undefined>;
@@ -45,8 +45,8 @@ export interface ObjectStore {
   /** Succeeds if the object does not exist. */
   delete(key: string): Promise<void>;
   /**
-   * The store's clock in milliseconds, rounded like `modifiedAtMs`. Ages are measured with it alone, so that no host's wrong
-   * clock makes an object look old.
+   * The store's clock in milliseconds, rounded like `modifiedAtMs`. Ages are measured with it alone, so that no host's
+   * wrong clock makes an object look old.
    */
   now(): Promise<number>;
   /**
@@ -60,8 +60,8 @@ const KEY_LENGTH_MAX = 512;
 const SEGMENT = /^[A-Za-z0-9_][A-Za-z0-9._-]{0,199}$/;
 
 /**
- * Throws unless `key` means the same object in every store: segments of `[A-Za-z0-9._-]` between slashes, none of which starts
- * with a dot or a dash, and at most 512 bytes.
+ * Throws unless `key` means the same object in every store: segments of `[A-Za-z0-9._-]` between slashes, none of which
+ * starts with a dot or a dash, and at most 512 bytes.
  */
 export function checkKey(key: string): void {
   if (isKey(key)) return;

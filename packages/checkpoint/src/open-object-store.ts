@@ -77,7 +77,7 @@ export interface CheckpointStore extends ObjectStore {
    * The test of whether the server respects If-None-Match. It is set only for a bucket whose URL relies on that header.
    */
   readonly createOnly?: Pick<CreateOnlyCheck, "run" | "fault"> | undefined;
-  /** Renews and repairs the records of the store's key, if it has one. Throws if a new process could not open the store. */
+  /** Renews and repairs any stored copies of the store's key. Throws if a new process could not open the store. */
   keepKey(): Promise<KeptKey | undefined>;
 }
 
@@ -87,6 +87,7 @@ export interface CheckpointStore extends ObjectStore {
  */
 export async function openCheckpointStore(url: string, options: OpenCheckpointStore): Promise<CheckpointStore> {
   const { wallMs, s3Limits = {}, entropy, checksForMove = true, isForAgent = false } = options;
+  // Says which objects may be written even if the server could let two writers overwrite each other.
   const toleratesRace = (key: string): boolean => isForAgent && !isFirstKeyRecord(key);
   const bare = openObjectStore(url, { ...(wallMs && { wallMs }), s3Limits, entropy, toleratesRace });
   const store = await withSeal(checksForMove ? new MoveCheckingObjectStore(bare) : bare, options);

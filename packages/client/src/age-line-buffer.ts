@@ -1,6 +1,7 @@
 /**
- * Holds back a watch's events until their age is known. On request, an agent follows its events with an age line, which
- * says how far out of date the endpoint list can be. Each connection has its own buffer.
+ * A client that watches an app can ask how far out of date its endpoint list may be. The agent then follows each group
+ * of events with an "age line", which gives that age. The network may deliver the events and the line separately, so
+ * this buffer holds the events back until their line has arrived. Each connection has its own buffer.
  */
 import { isAgeLine, Transit } from "./list-age.js";
 
@@ -13,7 +14,10 @@ export class AgeLineBuffer {
     this.#transit = new Transit(requestSentMs);
   }
 
-  /** Adds events, and releases all up to the last age line. Returns undefined if there is no such line yet. */
+  /**
+   * Adds events, and releases all up to the last age line. Returns undefined if there is no such line yet. `ageMs`
+   * includes the line's time in the network, and is undefined if the agent cannot tell the age.
+   */
   add(events: readonly unknown[]): { events: unknown[]; ageMs: number | undefined } | undefined {
     this.#waiting.push(...events);
     const ready = this.#waiting.splice(0, this.#waiting.findLastIndex(isAgeLine) + 1);

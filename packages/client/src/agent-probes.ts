@@ -1,4 +1,7 @@
-/** The two requests with which a watch samples an agent's endpoint list, before it decides to move to that agent. */
+/**
+ * A client watches an app's endpoint list at one agent, but may move to another agent, for example if its list lacks a
+ * region. Before it moves, it samples the other agent's list with the two requests in this file.
+ */
 import { callAt, type Caller } from "./calls.js";
 import type { Listing } from "./gaps.js";
 import { TRIAL_WITHIN_MS } from "./preference.js";
@@ -12,7 +15,7 @@ export interface AgentProbes {
   readonly openWatch: (caller: Caller, url: string) => Promise<Listing | undefined>;
   /** Returns the response of `/endpoints`, which also states the list's age. */
   readonly getEndpoints: (caller: Caller, url: string) => Promise<Listing>;
-  /** The watch specifies `near`, so the order of regions does not depend on the agent. */
+  /** Whether the client has stated its location (`near`). If not, each agent lists its own nearest regions first. */
   readonly hasNear: boolean;
 }
 

@@ -5,17 +5,20 @@
 import { LinkedController } from "./signals.js";
 import type { Follower } from "./streams.js";
 
-/** Runs `start` with a signal that aborts on `return()`, on the client's signal, and on the call's own `signal`. */
+/**
+ * Runs the generator `start` with the client's settings, but with a different signal. That signal aborts on `return()`,
+ * on the client's signal, and on the call's own `signal`.
+ */
 export function endable<T>(
-  follower: Follower,
-  start: (follower: Follower) => AsyncGenerator<T, void, void>,
+  clientSettings: Follower,
+  start: (settings: Follower) => AsyncGenerator<T, void, void>,
   signal?: AbortSignal,
 ): AsyncGenerator<T, void, void> {
   const consumerLeft = new AbortController();
   const generator = (async function* () {
-    const linked = new LinkedController(follower.signal, signal, consumerLeft.signal);
+    const linked = new LinkedController(clientSettings.signal, signal, consumerLeft.signal);
     try {
-      yield* start({ ...follower, signal: linked.signal });
+      yield* start({ ...clientSettings, signal: linked.signal });
     } catch (thrown) {
       if (!consumerLeft.signal.aborted) throw thrown;
     } finally {

@@ -27,8 +27,8 @@ export interface Lease {
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
 /**
- * The lease names of `patina register`. The client has to reject them, because registrars use the same route, so the
- * agent cannot.
+ * The lease names that are reserved for `patina register` (a "registrar"). That command uses the same API route, so the
+ * agent must accept these names, and only the client can reject them.
  */
 const REGISTRARS = /^(docker|file|consul|k8s:.*)$/s;
 /** An empty name, `.` and `..` cannot be a segment of a URL's path. */

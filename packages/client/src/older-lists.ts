@@ -21,9 +21,12 @@ export class OlderListFilter {
     return this.#accepted?.placement;
   }
 
-  /** Accepts a placement that came from `url` at `arrivedMs`, or returns false if it must be withheld. */
+  /**
+   * Accepts a placement (an app's regions and endpoint list) that came from `url` at `arrivedMs`, or returns false if
+   * it must be withheld.
+   */
   tryAccept(placement: Placement, url: string, arrivedMs: number, nowMs: number): boolean {
-    const dataAsOfMs = nowMs - youngestMs(placement, nowMs - arrivedMs);
+    const dataAsOfMs = nowMs - ageOfFreshestRegionMs(placement, nowMs - arrivedMs);
     const accepted = this.#accepted;
     const isOtherAgent = accepted !== undefined && accepted.url !== url;
     const isClearlyOlder = isOtherAgent && dataAsOfMs < accepted.dataAsOfMs - YOUNGER_BY_MS;
@@ -44,7 +47,7 @@ export class OlderListFilter {
 }
 
 /** The age of the list's most current region. `sinceMs` has passed since the agent stated the ages. */
-function youngestMs({ regions }: Placement, sinceMs: number): number {
+function ageOfFreshestRegionMs({ regions }: Placement, sinceMs: number): number {
   const ages = regions.map((region) => (isCurrent(region) ? 0 : region.ageMs + sinceMs));
   return ages.length === 0 ? 0 : Math.min(...ages);
 }

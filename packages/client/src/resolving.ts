@@ -53,7 +53,10 @@ export function pathOf(app: string, route: string, wanted: Wanted): string {
   return `/v1/apps/${segmentOf(app)}/${route}${query.toString() === "" ? "" : "?"}${query.toString()}`;
 }
 
-/** Builds a lookup. Statuses 404 and 503 are accepted, because they come with the results `absent` and `unknown`. */
+/**
+ * Builds a lookup. Statuses 404 and 503 are accepted, because they come with the results `absent` and `unknown`. After
+ * a failover, the client compares two agents' lists with `isNoWorse`, to decide when to return to its preferred agent.
+ */
 export function listCall<T extends Listing>(app: string, route: string, wanted: Wanted): Call<T> {
   const read = (answer: Answer): T => resultIn(answer, app) as T;
   return { path: pathOf(app, route, wanted), isNoWorse, accept: [404, 503], read };

@@ -17,6 +17,7 @@ export type LiveEvent =
         rank?: number,
       ];
     }
+  /** Marks a point at which no transaction is half applied. */
   | { readonly mark: true }
   | { readonly error: string; readonly code?: string; readonly hint?: string };
 

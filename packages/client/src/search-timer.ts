@@ -1,7 +1,9 @@
 /**
- * Decides when a watch next searches for a better agent (see `scout.ts`). The pause between searches doubles from 2 to
- * 8 seconds, since an endpoint list may be incomplete at every agent for days. A new gap in the list, such as a region
- * that has gone missing, resets the pause.
+ * While a client watches an app at one agent, it sometimes searches for an agent with a better endpoint list. The usual
+ * reason is a "gap" in its own list, such as a missing region. This class decides when the next search is due.
+ *
+ * The pause between searches doubles from 2 to 8 seconds, because every agent may have the same gap for days. A new gap
+ * resets the pause.
  */
 import { TRIAL_EVERY_MS } from "./preference.js";
 

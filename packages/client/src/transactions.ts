@@ -12,7 +12,7 @@ export interface Transaction {
   /** One for each statement, in their order. */
   readonly results: readonly { readonly rows_affected: number; readonly time: number }[];
   readonly time: number;
-  /** Null if nothing has changed. */
+  /** The transaction's sequence number at the agent, or null if nothing has changed. */
   readonly version: number | null;
   /** Together with `version`, it identifies the write. */
   readonly actor_id: string;
@@ -28,7 +28,7 @@ export async function transact<Tables extends Schema>(
   patina: Patina<Tables>,
   statements: readonly Statement[],
 ): Promise<Transaction> {
-  const reader = readerOf(patina);
+  const reader = readerOf(patina); // The client's agents and options. A user's test double of the client has none.
   if (reader === undefined) {
     const hint = "Pass what connect or withOptions has returned. In a test, give connect a fetch of your own.";
     throw new PatinaError("bad-request", "a stand-in for the client cannot run a transaction", { status: 400, hint });

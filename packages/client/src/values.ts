@@ -22,7 +22,10 @@ const LIST_END = new RegExp(String.raw`^${GAP}\)`);
  */
 const statements = new WeakSet<object>();
 
-/** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
+/**
+ * Builds a statement from a tagged template. Values become parameters, so that they cannot change the statement. A list
+ * in `IN (…)` becomes one parameter for each item.
+ */
 export function statementOf(sql: readonly (string | undefined)[], values: readonly unknown[]): Statement {
   // A tagged template has undefined in place of any piece of text with an invalid escape sequence.
   if (sql.includes(undefined)) {

@@ -22,6 +22,7 @@ export type WatchEvent =
 /** The placement after an event; undefined until a snapshot has come. */
 export function placementAfter(before: Placement | undefined, event: WatchEvent): Placement | undefined {
   if ("snapshot" in event) {
+    // A snapshot has `missing` if the agent could not find out where the app runs. A watch's placement omits it.
     const { missing: _unknown, ...state } = event.snapshot;
     return withResult(state);
   }

@@ -9,9 +9,11 @@ import type { Placement } from "./placement.js";
 import type { WatchedPlacement } from "./watched-placement.js";
 
 export class WatchOutput {
+  /** Holds the `latest` placement, and its `arrival`: which agent sent it, and when. */
   readonly #received: WatchedPlacement;
   /** Tells the application how far out of date its list may be, if it has asked for that. */
   readonly #ageTracker: ListAge | undefined;
+  /** Rejects another agent's list if its data is clearly older than the last accepted list's. */
   readonly #olderLists = new OlderListFilter();
 
   constructor(received: WatchedPlacement, ageTracker: ListAge | undefined) {

@@ -1,10 +1,13 @@
 /**
- * Reads and writes the notes under `lost/`, each of which names a checkpoint with writes that the members may lack. An
- * agent writes a note if it cannot restore a checkpoint at startup (`damaged`), or finds a checkpoint with writes that
- * its own database lacks (`ahead`). Without the note, newer checkpoints would soon hide the loss.
+ * A backup can hold writes that no running member has, for example if their only holder has died. Newer checkpoints
+ * would soon hide that loss, so an agent that notices it leaves a note under `lost/` in the object store. The note has
+ * the checkpoint's id, the list of its transactions (`holdings`), and one of two causes:
  *
- * A note applies until the members have those writes, or an operator's restore opens the next generation. Until then, a
- * restore considers a checkpoint that is `ahead`, and pruning keeps it, whatever its age.
+ * - `damaged`: the agent could not restore the checkpoint at startup.
+ * - `ahead`: the checkpoint has writes that the agent's database lacks. Restores then consider the checkpoint, and
+ *   pruning keeps it, whatever its age.
+ *
+ * A note applies until the members have those writes, or an operator's restore begins a new numbered "generation".
  */
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";

@@ -16,7 +16,7 @@ const CHAIN_MAX = 1000;
 
 /**
  * Returns the manifests that are needed to restore a checkpoint, in order: its base, the deltas in between, and its
- * own.
+ * own. `which` is the checkpoint's id, `latest`, or a time.
  */
 export async function readChain(objects: ObjectStore, cluster: string, which: string): Promise<Manifest[]> {
   let oldest = await readManifest(objects, cluster, which);

@@ -19,6 +19,7 @@ export async function textAt(objects: ObjectStore, key: string): Promise<string 
     const bytes = await objects.get(key);
     return bytes && Buffer.from(bytes).toString("utf8");
   } catch (thrown) {
+    // The error may be about another object, such as the store's encryption key. This record is then not at fault.
     if (isUnreadable(thrown) && thrown.details["object"] === key) return UNREADABLE_TEXT;
     throw thrown;
   }

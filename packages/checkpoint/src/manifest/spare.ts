@@ -1,8 +1,8 @@
 /**
- * A spare is one object with copies of a cluster's small records: the newest generation's record, the owner records and
- * the revocation notices. Those records are written only once, so a bucket's expiry rule would eventually delete them,
- * and a damaged record cannot be overwritten. Agents therefore regularly write a new spare under a new name, and
- * readers fall back on it.
+ * Beside its checkpoints, a cluster keeps a few small records in the object store: of its last restore, of its CAs, and
+ * of its revoked hosts. Those records are written only once, so a bucket's expiry rule would eventually delete them,
+ * and a damaged record cannot be overwritten. Agents therefore regularly copy them all into one new object, called a
+ * spare, on which readers fall back.
  */
 import { z } from "zod";
 import type { ObjectStore, StoredObject } from "../object-store.js";

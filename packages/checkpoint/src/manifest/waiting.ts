@@ -18,7 +18,7 @@ const PERIODS_VALID = 2;
 const REASON_LENGTH_MAX = 1000;
 
 const waitingSchema = z.object({
-  /** The store's newest generation when the note was written. A later generation ends the wait. */
+  /** A number that rises with each restore by an operator. Such a restore ends the wait, and outdates the note. */
   generation: z.number().int().nonnegative(),
   /** When the agent began the failed restore attempt, by the store's clock. */
   triedAtMs: z.number().int().nonnegative(),

@@ -43,7 +43,8 @@ export async function copyChunk(
     await writeAndVerify(to, targetKey, recompressed);
     return { verifiedBytes: recompressed.length };
   }
-  // Readers accept bytes that do not match the manifest only as a fallback, so these get the next copy number.
+  // The content has compressed differently this time. Under the key that the manifest names, readers would reject these
+  // bytes as damaged. Under another copy number, they accept any compression.
   const fallbackKey = chunkKeyOf(to, cluster, { ...chunk, copy: (chunk.copy ?? 0) + 1 });
   await to.putIfAbsent(fallbackKey, recompressed);
   return { verifiedBytes: 0 };

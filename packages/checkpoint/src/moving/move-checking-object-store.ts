@@ -1,9 +1,8 @@
 /**
- * Wraps an object store, and fails requests once the fleet has moved to another store. `patina fleet move-store` leaves
- * a move marker under `sealing/` in the old store. The wrapper looks for the marker whenever its caller lists that
- * folder. The encryption layer does so before its first request, so this check needs no extra request.
- *
- * The wrapper also looks for the marker whenever a restore record is written or read.
+ * Wraps an object store, and fails requests once the fleet has moved its backups to another store. `patina fleet
+ * move-store` leaves a "move marker" in the old store, in the folder `sealing/`. That folder holds the store's
+ * encryption key, so every process lists it before using the store. The wrapper finds the marker in that listing, and
+ * ordinary requests need no check of their own.
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
@@ -11,8 +10,8 @@ import { SEALING } from "../sealing/stored-key-records.js";
 import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./move-records.js";
 
 /**
- * Whether the key names a restore record, with which a restore takes the cluster's next "generation" number. Without
- * extra checks during a move, two restores could take the same number, one in each store.
+ * Whether the key names the numbered record with which an operator's restore commits. Every read and write of such a
+ * record checks for a move again. Otherwise, two restores could commit under the same number, one in each store.
  */
 function isRestoreRecord(key: string): boolean {
   return generationOfKey(key) !== undefined;

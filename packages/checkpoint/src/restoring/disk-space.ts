@@ -12,8 +12,8 @@ import { exists } from "./durable-file.js";
 const RESERVE_BYTES = 64 << 20;
 
 /**
- * Throws `disk-full` unless the file system of `directory`, which need not exist yet, has room for `bytes` and a reserve. Returns the
- * most that a copy could use without touching the reserve.
+ * Throws `disk-full` unless the file system of `directory`, which need not exist yet, has room for `bytes` and a
+ * reserve. Returns the most that a copy could use without touching the reserve.
  */
 export async function assertDiskSpace(directory: string, bytes: number): Promise<number> {
   if (!(await exists(directory))) return assertDiskSpace(dirname(directory), bytes);

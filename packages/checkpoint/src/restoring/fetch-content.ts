@@ -19,6 +19,7 @@ import { ignoreProgress, type OnProgress } from "../progress.js";
 
 export interface FetchOptions {
   readonly onProgress?: OnProgress;
+  /** The decompression function. The default runs in Node's thread pool. */
   readonly unpack?: Unpack | undefined;
 }
 

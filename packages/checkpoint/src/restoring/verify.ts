@@ -40,7 +40,10 @@ export interface VerifyReport {
   readonly spared: readonly Finding[];
 }
 
-/** Reports damage in its result. Other errors, such as an unknown checkpoint or an unreachable store, are thrown. */
+/**
+ * Verifies the checkpoint `which`: an id, `latest`, or a time. Damage is reported in the result. Other errors, such as
+ * an unknown checkpoint or an unreachable store, are thrown.
+ */
 export async function verifyCheckpoint(
   objects: ObjectStore,
   cluster: string,

@@ -10,8 +10,8 @@ import type { StoredCheckpoint, Retention } from "./retention.js";
 const BASES_SHARE_MAX = 0.25;
 
 /**
- * Moves the bases that exceed the limit from `go` to `keep`. `alreadyMarked` has the checkpoints that are already on a
- * trash list. They are still deleted, and do not count towards the limit.
+ * Moves the bases that exceed the limit from the list to delete (`go`) to `keep`. `alreadyMarked` has the checkpoints
+ * that an earlier run has scheduled for deletion. They are still deleted, and do not count towards the limit.
  */
 export function limitDeletedBases(
   retention: Retention,

@@ -27,8 +27,9 @@ export function safetyObjections(
 }
 
 /**
- * An announced base must exist, because only the newest bases are announced, and those are never pruned. An announced
- * delta may have expired. An id that this release cannot parse has no known age, so it is ignored.
+ * An announced base (full checkpoint) must exist, because only the newest bases are announced, and those are never
+ * pruned. An incremental checkpoint may have expired: it is kept for `deltaMs`, counted back from the time of the
+ * newest checkpoint (`asOfMs`). An id that this release cannot parse has no known age, so it is ignored.
  */
 function shouldExist(id: string, asOfMs: number, { deltaMs }: RetentionPolicy): boolean {
   const parts = partsOfId(id);

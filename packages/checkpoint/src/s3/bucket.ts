@@ -141,7 +141,7 @@ export class S3Bucket {
     if (listed === undefined) return undefined;
     // The object exists after all. After a 404, another writer must have just created it.
     if (firstOutcome === "missing") return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
-    // A refusal may have the same cause, so ask again. If access really is denied, this throws.
+    // Some servers refuse a HEAD of a missing object, so ask again now that it exists. A real denial throws.
     return send(async (signal) => this.#headObject(key, signal));
   }
 

@@ -55,7 +55,8 @@ export class CredentialRefresher {
       if (keys.expiration !== undefined) profilesWithRole.add(this.#profile);
       return keys;
     } catch (thrown) {
-      // The SDK gives the same error for a provider that is down as for one that was never configured.
+      // The SDK gives the same error for a provider that is down as for one that was never configured. If this profile
+      // has had a role's credentials before, the provider is down, and the request is worth retrying.
       const isProviderDown =
         thrown instanceof Error && thrown.name.endsWith("ProviderError") && profilesWithRole.has(this.#profile);
       throw isProviderDown ? new RoleUnreachableError(messageOf(thrown), { cause: thrown }) : thrown;

@@ -64,7 +64,7 @@ export function createS3Client(
   return client;
 }
 
-/** Servers other than AWS rarely have regions, but the signature needs one. For AWS, the SDK finds it in its configuration. */
+/** Servers other than AWS rarely have regions, but the signature needs one. For AWS, the SDK finds it by itself. */
 function regionOf({ region, endpoint }: S3Location): { region?: string } {
   if (region !== undefined) return { region };
   return endpoint === undefined ? {} : { region: "us-east-1" };

@@ -19,7 +19,7 @@ const parameters = z.strictObject({
   path_style: flag.optional(),
   /** A profile in the shared AWS credentials and config files. */
   profile: z.string().min(1).optional(),
-  /** Whether requests carry the SDK's own checksums: `required` (only where S3 insists) or `supported` (AWS's default). */
+  /** When requests carry the SDK's checksums: `required` (only where S3 insists) or `supported` (AWS's default). */
   checksums: z.enum(["required", "supported"]).optional(),
   /** `0` for a server without If-None-Match. Two concurrent writers of one key may then overwrite each other. */
   create_only: flag.optional(),

@@ -1,6 +1,6 @@
 /**
- * Loads the AWS SDK on first use. Loading takes a third of a second, and most processes never need it: agents with checkpoints
- * in a directory, and commands that only ask an agent.
+ * Loads the AWS SDK on first use. Loading takes a third of a second, and most processes never need it: agents with
+ * checkpoints in a directory, and commands that only ask an agent.
  */
 import { createRequire } from "node:module";
 import type * as S3 from "@aws-sdk/client-s3";
@@ -11,8 +11,8 @@ let sdk: typeof S3 | undefined;
 
 export function s3Sdk(): typeof S3 {
   if (sdk !== undefined) return sdk;
-  // The SDK warns every process that its releases of 2027 need a newer Node. Users cannot act on that, since Patina pins its
-  // Node version.
+  // The SDK warns every process that its releases of 2027 need a newer Node. Users cannot act on that, since Patina
+  // pins its Node version.
   (load("@aws-sdk/core/client") as typeof Core).state.warningEmitted = true;
   return (sdk = load("@aws-sdk/client-s3") as typeof S3);
 }

@@ -11,7 +11,9 @@ import type { ObjectStore } from "../object-store.js";
 
 export interface Claim {
   readonly work: Work;
+  /** Identifies one run of the work. For daily work, for example, it is the number of days since 1970. */
   readonly period: number;
+  /** Rises with each restore of the cluster, so claims from before a restore block nothing. */
   readonly generation: number;
   /** The node that claims the work. */
   readonly by: string;
@@ -29,7 +31,7 @@ export async function claimPeriod(objects: ObjectStore, cluster: string, claim: 
     const key = claimKey(cluster, claim, attempt);
     if ((await objects.putIfAbsent(key, bytes)) === "created") return true;
     const existingClaim = await objects.head(key);
-    if (existingClaim === undefined) return false; // The claim was garbage-collected meanwhile, so the period is long over.
+    if (existingClaim === undefined) return false; // The claim was pruned meanwhile, so the period is long over.
     const nowMs = await objects.now();
     const ttlMs = typeof claim.ttlMs === "number" ? claim.ttlMs : claim.ttlMs(existingClaim.modifiedAtMs);
     // A claim dated in the future counts as expired. Otherwise, setting the clock back by a day would block the work

@@ -32,20 +32,20 @@ export interface KeyCopies {
 }
 
 /**
- * Makes sure that the ring's current key has enough recent records. Call it only if the ring still opens a record.
- * Otherwise an agent with an old key file would make a retired key valid again.
+ * Makes sure that enough recent records hold `storeKey`, encrypted with the ring's current key. Call it only if the
+ * ring can still decrypt a record. Otherwise an agent with an old key file would make a retired key valid again.
  */
 export async function keepKeyCopies(
   store: ObjectStore,
   ring: KeyRing,
   entropy: Entropy,
-  key: Buffer,
+  storeKey: Buffer,
 ): Promise<KeptKey> {
   const { intactAtMs, damaged, newest } = await keyCopiesIn(store, ring);
   const nowMs = await store.now();
   const recentCount = intactAtMs.filter((atMs) => nowMs - atMs < RENEWED_AFTER_MS).length;
   if (recentCount >= KEY_COPIES) return { written: [], damaged, isRepair: false };
-  const written = await addRecords(store, newest, KEY_COPIES, () => wrapKey(key, ring, entropy));
+  const written = await addRecords(store, newest, KEY_COPIES, () => wrapKey(storeKey, ring, entropy));
   // Records are written in pairs, so a single recent record means that its twin is lost.
   const isCopyMissing = intactAtMs.length < KEY_COPIES || recentCount > 0;
   const neededRepair = damaged.length > 0 || isCopyMissing;
@@ -66,6 +66,7 @@ export async function keyCopiesIn(store: ObjectStore, ring: KeyRing): Promise<Ke
   return { intactAtMs, damaged, newest: recordNumber(listed[0]?.key) };
 }
 
+/** `reading` is the result of trying to decrypt a record. The current key is the first in the ring. */
 export function opensWithCurrentKey(reading: UnwrapResult, ring: KeyRing): boolean {
   return reading.kind === "opened" && reading.by === ring.keys[0]?.id;
 }

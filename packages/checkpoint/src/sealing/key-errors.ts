@@ -10,7 +10,11 @@ import { type ReadRecord, SEALING } from "./stored-key-records.js";
 const RECORD_LOST =
   "An agent that has run since before the loss writes the record again: do not restart it. Otherwise bring back an earlier version of the object. The key file alone does not open the store.";
 
-/** Returns the error that explains why none of the records opens. */
+/**
+ * Returns the error that explains why none of the `failed` records could be decrypted. A record names its wrapping key
+ * (`by`). Either the key file lacks that key (`unknown-key`), or the key does not work (`undecryptable`), or the record
+ * cannot even be parsed.
+ */
 export function noUsableRecordError(store: ObjectStore, failed: readonly ReadRecord[], ring: KeyRing): AppError {
   const idsOf = (kind: "unknown-key" | "undecryptable"): string[] => [
     ...new Set(failed.flatMap(({ reading }) => (reading.kind === kind ? reading.by : []))),

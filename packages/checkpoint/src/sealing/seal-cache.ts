@@ -1,9 +1,12 @@
 /**
- * Loads and caches the store's key, the secret that signs or encrypts the backups in an object store. Callers get the
- * key as a `Seal`, the pair of functions that protect and open objects.
+ * Loads and caches the store's key, the secret that signs or encrypts the backups in an object store:
  *
- * The store holds its key in several small objects, called records. Each record is encrypted, and opens only with the
- * operator's key file (a `KeyRing`, or `ring`). If the store loses its records, this class writes the cached key back.
+ * 1. Read the operator's key file (the `ring`) from this host.
+ * 2. With it, decrypt one of the store's "records". These small objects each hold an encrypted copy of the store's key.
+ * 3. Give callers the key as a `Seal`, the pair of functions that protect and open objects.
+ *
+ * If the store loses its records, for example because someone empties the bucket, the key survives only in the memory
+ * of running processes. This class then writes the cached key back.
  */
 import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";

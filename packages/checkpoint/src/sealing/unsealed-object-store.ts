@@ -46,7 +46,8 @@ export class UnsealedObjectStore implements ObjectStore {
   }
 
   /**
-   * There are no key records to maintain, so this only checks that the store has not been given a key in the meantime.
+   * Agents call this regularly to maintain the stored copies of a store's encryption key. This store has no such key,
+   * so the method only checks that it has not been given one in the meantime.
    */
   async keepKey(): Promise<undefined> {
     await this.#check();

@@ -66,8 +66,8 @@ async function withdraw(objects: ObjectStore, key: string, why: AppError): Promi
 }
 
 /**
- * Throws if the upload has taken too long. Pruning may by now have put its chunks on a trash list, and could delete
- * them without seeing this manifest (see `gc-timing.ts`).
+ * Throws if the upload has taken too long. Until the manifest exists, its chunks look unused, and pruning spares unused
+ * chunks only for a limited time. A late manifest could therefore list chunks that are about to be deleted.
  */
 async function assertUploadInTime(objects: ObjectStore, beganMs: number): Promise<void> {
   const tookMs = (await objects.now()) - beganMs;

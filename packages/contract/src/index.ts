@@ -18,4 +18,10 @@ export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
 export { TIMELINE_PAGE } from "./routes/timeline.js";
 export { DRAIN_WAIT_MS_MAX } from "./routes/workers.js";
 export { MOVED_TABLE } from "./shapes/move.js";
-export { EMPTIED_APPS_MAX, HEALTH_FILTERS, HEALTH_PAGE_MAX, UNHEALTHY_APPS_MAX } from "./routes/health.js";
+export {
+  EMPTIED_APPS_MAX,
+  HEALTH_FILTERS,
+  HEALTH_GROUPS,
+  HEALTH_PAGE_MAX,
+  UNHEALTHY_APPS_MAX,
+} from "./routes/health.js";

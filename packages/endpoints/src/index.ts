@@ -14,7 +14,13 @@ export { truncateMachines } from "./truncate.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
 export { AppTrouble } from "./app-trouble.js";
 export { hasUnconfirmed } from "./demotion.js";
-export { defaultEndpointRules, type EndpointRules, machineIdOf } from "./endpoint-rules.js";
+export {
+  defaultEndpointRules,
+  type EndpointRules,
+  firstUnmetColumn,
+  machineIdOf,
+  readColumn,
+} from "./endpoint-rules.js";
 export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
 export type { MachineRow } from "./labels.js";
 export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";

@@ -55,8 +55,8 @@ function workerColumnOf(row: MachineRow, downByColumn: DownWorkers | undefined):
 }
 
 /** Why the row's worker, registrar or region makes it unhealthy, whatever the row's own state is. */
-export function reasonFor(region: RegionMachines, row: MachineRow): Reason | undefined {
-  return assessRow(row, region.hosts, region.out, defaultEndpointRules).reason;
+export function reasonFor(region: RegionMachines, row: MachineRow, rules = defaultEndpointRules): Reason | undefined {
+  return assessRow(row, region.hosts, region.out, rules).reason;
 }
 
 /** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */

@@ -21,6 +21,8 @@ export const EMPTIED_APPS_MAX = 20_000;
 export const HEALTH_PAGE_MAX = 1000;
 /** `hurt` is an alias of `unhealthy`. */
 export const HEALTH_FILTERS = ["down", "unhealthy", "hurt", "emptied"] as const;
+/** The groups in which apps are listed by default, in order. Each group is sorted by name. */
+export const HEALTH_GROUPS = ["down", "degraded", "other"] as const;
 
 const workerReport = named("WorkerReport", () => {
   const host = z.object({
@@ -64,6 +66,10 @@ export const healthRoutes = declare({
       after: text(
         "The last app of the previous page. If health changes between pages, only `order=name` lists every app exactly once.",
       ),
+      group: oneOf(
+        "The value of `nextGroup` from the previous page. Send it with `after`, so that only apps whose own health changes can be skipped or repeated.",
+        ...HEALTH_GROUPS,
+      ),
     },
     answer: named("AppHealth", () => {
       const cause = z.string().optional().describe("Why the app has no healthy machine in this region.");
@@ -75,6 +81,12 @@ export const healthRoutes = declare({
           z.object({ app: z.string(), health: z.enum(APP_STATES), regions, emptied: emptiedApp().optional() }),
         ),
         next: z.string().nullable(),
+        nextGroup: z
+          .enum(HEALTH_GROUPS)
+          .optional()
+          .describe(
+            "The `group` for the next page. Missing on the last page, with `order=name` or `health=emptied`, and from agents of an earlier release.",
+          ),
       });
     }),
   },

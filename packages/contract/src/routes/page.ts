@@ -101,6 +101,10 @@ const fleetOverview = named("FleetOverview", () =>
     apps: z.int(),
     regions: z.array(regionOverview()),
     routers: clusterReport(),
+    endpointRules: z
+      .object({ addressColumn: z.string(), only: z.record(z.string(), z.string()) })
+      .optional()
+      .describe(`This agent's settings \`endpoints.address_column\` and \`endpoints.only\`. ${NEWER}`),
     hurt: hurtApps().optional().describe(NEWER),
   }),
 );

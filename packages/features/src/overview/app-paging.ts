@@ -1,6 +1,6 @@
 /**
  * Chooses the app names for one page of `GET /v1/overview/apps`. The cursor, `after`, is the name of the last app on
- * the previous page.
+ * the previous page. That app moves in the list if its health changes, so `group` says where it was at the time.
  */
 import type { AppsQuestion } from "./apps-question.js";
 import type { AppMap } from "./fleet-source.js";
@@ -18,13 +18,13 @@ interface AppsByHealth {
 
 /** Returns a page's app names, plus one more if there is a next page. `map` has all apps of the fleet. */
 export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, map: AppMap): Promise<string[]> {
-  const { health, contains, isByName, limit, after } = question;
+  const { health, contains, isByName, limit, after, group } = question;
   const matchesSearch = (app: string): boolean => app.toLowerCase().includes(contains);
   const unhealthyApps = selectByHealth(health, apps);
 
   // With a health filter, list only the apps that match it: worst first, or by name with `order=name`.
   if (health !== undefined) {
-    const remaining = isByName ? unhealthyApps.filter((app) => app > after) : afterCursor(unhealthyApps, after);
+    const remaining = isByName ? unhealthyApps.filter((app) => app > after) : unhealthyAfterCursor(question, apps);
     const names = remaining.filter(matchesSearch);
     if (isByName) names.sort();
     return names.slice(0, limit + 1);
@@ -32,10 +32,10 @@ export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, m
 
   // Without a filter, the list has two parts: the unhealthy apps, worst first, and then all others by name. If `web` is
   // down and `db` is degraded, it reads `web, db, api, blog`. With `order=name`, all apps are in the second part.
-  const firstPart = isByName ? [] : unhealthyApps;
-  const firstPartApps = new Set(firstPart);
-  const startsInFirstPart = after === START || firstPartApps.has(after);
-  const restOfFirstPart = startsInFirstPart ? afterCursor(firstPart, after) : [];
+  const firstPartApps = new Set(isByName ? [] : unhealthyApps);
+  const wasUnhealthy = group === undefined ? firstPartApps.has(after) : group !== "other";
+  const startsInFirstPart = !isByName && (after === START || wasUnhealthy);
+  const restOfFirstPart = startsInFirstPart ? unhealthyAfterCursor(question, apps) : [];
   const names = restOfFirstPart.filter(matchesSearch).slice(0, limit + 1);
   // Fill the rest of the page from the second part.
   for await (const batch of appNameBatches(map, startsInFirstPart ? START : after)) {
@@ -43,6 +43,22 @@ export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, m
     names.push(...batch.filter((app) => !firstPartApps.has(app) && matchesSearch(app)));
   }
   return names.slice(0, limit + 1);
+}
+
+/** Returns the group that an app is listed in, or undefined if the list is not ordered by group. */
+export function groupOf(app: string, { health, isByName }: AppsQuestion, apps: AppsByHealth): AppsQuestion["group"] {
+  if (isByName || health === "emptied") return undefined;
+  if (apps.down.includes(app)) return "down";
+  return apps.degraded.includes(app) ? "degraded" : "other";
+}
+
+/** Returns the apps that match the health filter and follow the cursor, worst first. */
+function unhealthyAfterCursor({ health, after, group }: AppsQuestion, apps: AppsByHealth): readonly string[] {
+  if (after === START || group === undefined || health === "emptied")
+    return afterCursor(selectByHealth(health, apps), after);
+  if (group === "other") return [];
+  const rest = afterCursor(apps[group], after);
+  return selectByHealth(health, group === "down" ? { ...apps, down: rest } : { down: [], degraded: rest });
 }
 
 /** Returns the apps that match the health filter, worst first. The default is all down and degraded apps. */

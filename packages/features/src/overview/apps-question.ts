@@ -3,7 +3,7 @@
  * their health. The parameters filter, sort and paginate the list.
  */
 import { AppError } from "@patina/base";
-import { HEALTH_FILTERS, HEALTH_PAGE_MAX } from "@patina/contract";
+import { HEALTH_FILTERS, HEALTH_GROUPS, HEALTH_PAGE_MAX } from "@patina/contract";
 
 export interface AppsQuestion {
   readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
@@ -15,6 +15,8 @@ export interface AppsQuestion {
   readonly limit: number;
   /** The last app of the previous page, or an empty string for the first page. */
   readonly after: string;
+  /** The group that `after` was in when the previous page was listed, if the client has sent it. */
+  readonly group: (typeof HEALTH_GROUPS)[number] | undefined;
 }
 
 /** Throws `bad-request`. */
@@ -24,10 +26,13 @@ export function appsQuestionOf(query: Readonly<Record<string, string | undefined
   const health = HEALTH_FILTERS.find((it) => it === filter);
   if (filter !== undefined && health === undefined)
     throw invalidParameter("health", filter, "down, unhealthy or emptied");
+  const group = HEALTH_GROUPS.find((it) => it === query["group"]);
+  if (query["group"] !== undefined && group === undefined)
+    throw invalidParameter("group", query["group"], "down, degraded or other");
   if (order !== "health" && order !== "name") throw invalidParameter("order", order, "health or name");
   if (!Number.isSafeInteger(limit) || limit < 1 || limit > HEALTH_PAGE_MAX)
     throw invalidParameter("limit", query["limit"] ?? "", `a number from 1 to ${HEALTH_PAGE_MAX}`);
-  return { health, contains: contains.toLowerCase(), app, isByName: order === "name", limit, after };
+  return { health, contains: contains.toLowerCase(), app, isByName: order === "name", limit, after, group };
 }
 
 function invalidParameter(name: string, value: string, wanted: string): AppError {

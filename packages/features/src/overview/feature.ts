@@ -23,13 +23,13 @@ export type { FleetOverview, RegionOverview, WorkerState } from "../overview-doc
 export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
-    const { daemon, routes, view } = context;
+    const { daemon, routes, view, endpointRules } = context;
     // A router's overview has two inputs: its reports on the cluster of routers, and what it learns from the regions.
     const ownClusterReports = overviewOf(daemon);
     const regionSource = routerSource(context, ownClusterReports);
     const loadFleetData = lazy(async () => {
       const { OverviewData } = await import("./overview-data.js");
-      return new OverviewData({ ...regionSource, own: ownClusterReports, view });
+      return new OverviewData({ ...regionSource, own: ownClusterReports, view, endpointRules });
     });
     addRouterMetrics(context, regionSource);
     addFleetRoutes(routes, { data: loadFleetData, isPageOn: config.ui.enabled });
@@ -83,7 +83,7 @@ function serveStandaloneFleet(
   ownClusterReports: Overview,
   isPageOn: boolean,
 ): void {
-  const { daemon, routes, view, knownUnhealthyApps } = context;
+  const { daemon, routes, view, endpointRules, knownUnhealthyApps } = context;
   // No other region can serve an app, so every app that is unhealthy in this region is down.
   watchDownApps(daemon, () => {
     const unhealthy = standalone.isStandalone() ? knownUnhealthyApps?.() : undefined;
@@ -93,7 +93,7 @@ function serveStandaloneFleet(
     const { standaloneSource } = await import("./standalone-source.js");
     const source = standaloneSource(daemon, standalone);
     const { OverviewData } = await import("./overview-data.js");
-    return { appMap: source.map, data: new OverviewData({ ...source, own: ownClusterReports, view }) };
+    return { appMap: source.map, data: new OverviewData({ ...source, own: ownClusterReports, view, endpointRules }) };
   });
   addFleetRoutes(routes, {
     isPageOn,

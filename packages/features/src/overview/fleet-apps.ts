@@ -7,7 +7,7 @@
  */
 import type { API, GivenAnswer } from "@patina/contract";
 import { type AppPlace, appStateOf, AppTally, type UnhealthyApps } from "@patina/health";
-import { namesForPage } from "./app-paging.js";
+import { groupOf, namesForPage } from "./app-paging.js";
 import type { AppsQuestion } from "./apps-question.js";
 import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
 import { Latest } from "./latest.js";
@@ -79,6 +79,7 @@ export class FleetApps {
       // Leave out apps without regions, except in the list of emptied apps, which may have left the index.
       apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
       next,
+      nextGroup: next === null ? undefined : groupOf(next, question, counted),
     };
   }
 

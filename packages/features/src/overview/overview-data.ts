@@ -6,6 +6,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
+import type { EndpointRules } from "@patina/endpoints";
 import type { View } from "@patina/view";
 import type { FleetOverview, FoundWorkers, RegionOverview, WorkerReport } from "../overview-documents.js";
 import { FleetApps } from "./fleet-apps.js";
@@ -19,6 +20,7 @@ export interface OverviewDataParts extends FleetSource {
   /** This agent's reporter for its own cluster, and its reader of the object store. */
   readonly own: Overview;
   readonly view: View;
+  readonly endpointRules: EndpointRules;
 }
 
 const SEARCH_WITHIN_MS = 1000;
@@ -51,7 +53,8 @@ export class OverviewData {
       this.apps.hurt(PATIENCE_MS), // Waits briefly for a new count of unhealthy apps, or uses a recent count.
       this.#source.routers(),
     ]);
-    return { apps: appIndex.size, regions, routers, hurt: unhealthyApps };
+    const { addressColumn, only } = this.#source.endpointRules;
+    return { apps: appIndex.size, regions, routers, endpointRules: { addressColumn, only }, hurt: unhealthyApps };
   }
 
   /** Fetches a worker's report. Throws `region-unknown`, `region-unreachable`, or the region's own error. */

@@ -19,13 +19,17 @@ const EVERY_MS = { usual: 2000, large: 30_000 };
 const LARGE_APPS = 10_000;
 const FILTERS = { All: null, Unhealthy: "unhealthy", Down: "down" } as const;
 
+type Cursor = Pick<AppHealthPage, "next" | "nextGroup">;
+
 export function AppList({ text, fleet }: { text: string; fleet: FleetOverview }): JSX.Element {
   const address = useAddress();
   const health = address.searchParams.get("health");
   // The cursors of the pages visited so far, so that "Previous" can go back.
-  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const [cursors, setCursors] = useState<readonly Cursor[]>([]);
   useEffect(() => setCursors([]), [text, health]);
-  const query = new URLSearchParams({ limit: String(APPS_PER_PAGE), after: cursors.at(-1) ?? "", contains: text });
+  const cursor = cursors.at(-1);
+  const query = new URLSearchParams({ limit: String(APPS_PER_PAGE), after: cursor?.next ?? "", contains: text });
+  if (cursor?.nextGroup !== undefined) query.set("group", cursor.nextGroup);
   if (health !== null) query.set("health", health);
   const everyMs = text !== "" && fleet.apps > LARGE_APPS ? EVERY_MS.large : EVERY_MS.usual;
   const { data, error } = usePolled<AppHealthPage>(`/v1/overview/apps?${query}`, everyMs);
@@ -46,7 +50,7 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
       <button disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>
         Previous
       </button>
-      <button disabled={!data?.next} onClick={() => setCursors([...cursors, data?.next ?? ""])}>
+      <button disabled={!data?.next} onClick={() => data && setCursors([...cursors, data])}>
         Next
       </button>
     </>

@@ -4,7 +4,17 @@
  * traffic, the reason.
  */
 import type { PlacedRegion, Placement } from "@patina/client";
-import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
+import {
+  defaultEndpointRules,
+  failedCheck,
+  firstUnmetColumn,
+  isFailing,
+  machineIdOf,
+  readColumn,
+  REASON_TEXTS,
+  reasonFor,
+  type RegionMachines,
+} from "@patina/endpoints";
 import type { Tone } from "./tones.js";
 
 export type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
@@ -27,28 +37,42 @@ export interface Machine {
   readonly why?: string | undefined;
 }
 
-export function machinesIn(placed: Region): Machine[] {
+/** `rules` say which column holds the address, and which values a started machine has. */
+export function machinesIn(placed: Region, rules = defaultEndpointRules): Machine[] {
   const { region, instances, hosts = {}, source } = placed;
   return instances.map((row): Machine => {
-    const text = (column: string): string =>
-      typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
+    const text = (column: string): string => {
+      const value = readColumn(row, column);
+      return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
+    };
     // `hosts` is keyed by the name of the column that holds a row's worker.
     const workerColumn = Object.keys(hosts)[0] ?? "worker";
-    const identity = { id: text("id"), region, worker: text(workerColumn), address: text("address") };
-    // The badge normally shows the machine's state. A row without a state counts as started.
-    const word = text("state") || "started";
-    if (word !== "started") {
+    const identity = {
+      id: machineIdOf(row, rules),
+      region,
+      worker: text(workerColumn),
+      address: text(rules.addressColumn),
+    };
+    const unmetColumn = firstUnmetColumn(row, rules);
+    if (unmetColumn !== undefined) {
       // A registrar marks a machine as stopped when its health check fails. Such a machine is `bad`. Any other machine
       // that is not started is `idle`. `placed.out` has the region's reasons for keeping machines out of traffic.
-      const why = failedCheck(text("id"), placed.out, row);
-      return { ...identity, tone: isFailing(why) ? "bad" : "idle", word, why };
+      const why = failedCheck(identity.id, placed.out, row);
+      return {
+        ...identity,
+        tone: isFailing(why) ? "bad" : "idle",
+        word: text(unmetColumn) || `no ${unmetColumn}`,
+        why,
+      };
     }
     // Even a started machine may get no traffic, for example because its worker is down or drained.
-    const reason = reasonFor(placed, row);
+    const reason = reasonFor(placed, row, rules);
     if (reason !== undefined)
       return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
+    // The badge normally shows the machine's state. A row without a state counts as started.
+    const word = text("state") || "started";
     // Unless the region itself has answered, the row shows only the machine's last known state.
     const isLive = source === "region";
-    return isLive ? { ...identity, tone: "good", word } : { ...identity, tone: "warn", word: "last seen started" };
+    return isLive ? { ...identity, tone: "good", word } : { ...identity, tone: "warn", word: `last seen ${word}` };
   });
 }

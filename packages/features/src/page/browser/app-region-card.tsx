@@ -28,7 +28,8 @@ const isHealthy = ({ tone }: Machine): boolean => tone !== "bad";
 
 export function RegionCard({ of: appInRegion, fleet, place: health }: RegionCardProps): JSX.Element {
   const { region, source, ageMs, instances, leftOut = 0 } = appInRegion;
-  const expected = machinesIn(appInRegion).filter(isMeantToServe);
+  const machines = machinesIn(appInRegion, fleet.endpointRules);
+  const expected = machines.filter(isMeantToServe);
   const healthyCount = expected.filter(isHealthy).length;
   const healthyShare = expected.length === 0 ? "none started" : <Share part={healthyCount} whole={expected.length} />;
   const isLive = source === "region";
@@ -53,7 +54,7 @@ export function RegionCard({ of: appInRegion, fleet, place: health }: RegionCard
       />
       <Tiles
         label={`${count(instances.length, "machine")} in ${region}`}
-        tiles={machinesIn(appInRegion).map((it) => [`${it.id}: ${it.word}`, it.tone])}
+        tiles={machines.map((it) => [`${it.id}: ${it.word}`, it.tone])}
       />
       {leftOut > 0 && <p class="note">{number(leftOut)} more are not shown.</p>}
     </section>

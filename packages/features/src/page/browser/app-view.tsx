@@ -23,7 +23,9 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
   if (polled.data === undefined) return <Waiting {...polled} />;
   // A region's `source` is "region" if the region itself has responded. Any other source has only last known data.
   const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
-  const machines = regions.flatMap(machinesIn).sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone));
+  const machines = regions
+    .flatMap((it) => machinesIn(it, fleet.endpointRules))
+    .sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone));
   return (
     <>
       <AppHeadline app={app} answer={polled.data} appHealth={appHealth} machines={machines} />

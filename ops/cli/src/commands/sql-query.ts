@@ -1,7 +1,8 @@
 /**
  * Implements `patina query`. Each region has its own data, so the SELECT runs in the selected regions in parallel, and
- * the rows are combined with a leading `region` column. If a region is unreachable, the rows of the others are still
- * printed. The command normally asks an agent of each region, but can also have a router forward the query.
+ * the rows are combined with a leading `region` column. If a region is unreachable or returns different columns, the
+ * rows of the others are still printed. The command normally asks an agent of each region, but can also have a router
+ * forward the query.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, EXIT, messageOf } from "@patina/base";
@@ -57,19 +58,28 @@ export async function query(given: string | undefined, options: QueryFlags): Pro
   const answered: RegionRows[] = [];
   const missing: { region: string; reason: string }[] = [];
   const results = await Promise.allSettled(targets.map(ask));
+  const responses = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  const headings = (responses.find(({ rows }) => rows.length > 0) ?? responses[0])?.columns ?? [];
   results.forEach((result, i) => {
     const region = targets[i]?.name ?? "";
-    if (result.status === "fulfilled") answered.push({ region, ...result.value });
-    else if (isUnreachable(result.reason)) missing.push({ region, reason: messageOf(result.reason) });
+    if (result.status === "fulfilled") {
+      if (fitsUnder(headings, result.value)) answered.push({ region, ...result.value });
+      else missing.push({ region, reason: `its columns are ${result.value.columns.join(", ")}` });
+    } else if (isUnreachable(result.reason)) missing.push({ region, reason: messageOf(result.reason) });
     else throw result.reason;
   });
   const rows = answered.flatMap(({ region, rows: list }) => list.map((row) => [region, ...row]));
-  const columns = ["region", ...(answered[0]?.columns ?? [])];
+  const columns = ["region", ...headings];
   print(options.output, { columns, rows, answered: answered.map(({ region }) => region), missing }, () =>
     renderTable(columns, rows),
   );
   for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
   if (missing.length > 0) process.exitCode = EXIT.unreachable;
+}
+
+/** Whether each of a region's values would appear under its own column's name. SQL names are case-insensitive. */
+function fitsUnder(headings: readonly string[], { columns, rows }: Omit<RegionRows, "region">): boolean {
+  return rows.length === 0 || columns.every((name, i) => name.toLowerCase() === headings[i]?.toLowerCase());
 }
 
 async function selectTargets(fleet: Fleet, { region, app, all, global }: QueryFlags): Promise<Target[]> {

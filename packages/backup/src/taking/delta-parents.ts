@@ -51,6 +51,11 @@ export class DeltaParents {
     return this.#cachedParent;
   }
 
+  /** Whether a member has announced any checkpoint on which a delta may build. */
+  isAnyAnnounced(nowMs: number): boolean {
+    return this.#announcedParents("d0", nowMs).length > 0;
+  }
+
   newestBaseId(nowMs: number): string | undefined {
     return this.#announcedParents("base", nowMs).at(-1)?.manifest;
   }

@@ -108,11 +108,15 @@ export class CheckpointWriter {
     return this.#uploadDelta(path, delta.facts, level, parent);
   }
 
-  /** Whether the delta is a `d0` without changes. Even such a delta is uploaded once every `heartbeatMs`. */
+  /**
+   * Whether the delta is a `d0` without changes. Even such a delta is uploaded once every `heartbeatMs`, and also if no
+   * checkpoint has been announced. A base cannot contain its own announcement, so a cluster that has recovered from its
+   * first base would otherwise keep reporting that it has no backup.
+   */
   #maySkipUpload(delta: ImageFacts, level: Level, parent: Manifest, nowMs: number): boolean {
     const hasSameRows = delta.digest === parent.digest;
     const isHeartbeatDue = nowMs - parent.takenAtMs >= this.#options.heartbeatMs;
-    return level === "d0" && hasSameRows && !isHeartbeatDue;
+    return level === "d0" && hasSameRows && !isHeartbeatDue && this.#parents.isAnyAnnounced(nowMs);
   }
 
   /**

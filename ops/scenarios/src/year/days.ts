@@ -10,7 +10,9 @@ import { LARGE_APP, type Scene, workersOf, type World } from "./world.js";
 
 /** Removal, the deletion of rows and forgetting each need a jump, and some seconds after it. */
 const JUMPS = 3;
-const AFTER_JUMP_MS = 8000;
+const AFTER_LAST_JUMP_MS = 8000;
+/** A jump also skips whatever is left of the previous jump's time to recover, so the next one has to wait that long. */
+const BETWEEN_JUMPS_MS = DELAYS_MS.recovery;
 /** Ages are judged before a jump makes them all huge, and the routers have heard both sides of a partition. */
 const BEFORE_JUMPS_MS = 20_000;
 /** So many rows do not fit into one packet. */
@@ -50,7 +52,7 @@ export async function passDuring(scene: Scene, days: number, accident: PlannedAc
       const end = verdicts.allow(afterJump());
       await fleet.skip({ hours: (24 * days) / JUMPS });
       end(DELAYS_MS.recovery);
-      await delay(AFTER_JUMP_MS);
+      await delay(jump < JUMPS - 1 ? BETWEEN_JUMPS_MS : AFTER_LAST_JUMP_MS);
     }
   });
 }

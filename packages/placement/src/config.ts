@@ -14,10 +14,7 @@ export interface RouterConfig {
    * not list an app for a fresh region, the app really is absent there.
    */
   readonly freshMs: number;
-  /**
-   * A region with an older heartbeat is expired: it is still served, but ranked last. The time is long, because ranking
-   * a working region last costs more than keeping a lost one.
-   */
+  /** A region with an older heartbeat is reported as expired. Its machines are still served. */
   readonly staleMs: number;
   /**
    * A heartbeat dated further ahead than this comes from a wrong clock. The time by which it is ahead counts as its

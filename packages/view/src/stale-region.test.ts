@@ -1,6 +1,6 @@
 /** How a region's staleness reaches routers and far workers, and that it stays with that region. */
 import { must } from "@patina/base";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import type { Router } from "./router/router.js";
 import { type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
 import type { View } from "./view.js";
@@ -92,4 +92,30 @@ test("a router stays with a current agent while the index names only a stale one
   Object.assign(must(fleet.regions.get("iad"), "a region"), { apis: ["iad-2"] });
   await fleet.clock.run(5000);
   expect(worker.peek("web").placement.complete).toBe(true);
+});
+
+describe.each(["down", "frozen"] as const)("when the agent that a router reads from is %s", (state) => {
+  const hasSentApp = ({ sent }: RegionAgent): boolean => sent.some((line) => line.includes('"app":"shop"'));
+
+  /** The router reads from the first agent, and the second has been stale for 20 seconds when the first fails. */
+  async function failBesideStaleAgent(agentCount: number): Promise<RegionAgent[]> {
+    const ord = fleet.addRegion("ord", agentCount);
+    fleet.place("ord", "shop", "o");
+    await fleet.seen(worker, "shop");
+    makeStale(must(ord[1], "an agent"));
+    await fleet.clock.run(20_000);
+    fleet.set(state, "ord-1");
+    await fleet.clock.run(4000);
+    return ord;
+  }
+
+  test("the router skips an agent whose replica is older than its cache", async () => {
+    expect((await failBesideStaleAgent(3)).map(hasSentApp)).toEqual([true, false, true]);
+    expect(ageOf(worker, "shop")).toBeLessThan(1000);
+  });
+
+  test("the router reads from that agent if no other is left, and reports the age", async () => {
+    expect((await failBesideStaleAgent(2)).map(hasSentApp)).toEqual([true, true]);
+    expect(ageOf(worker, "shop")).toBeGreaterThan(20_000);
+  });
 });

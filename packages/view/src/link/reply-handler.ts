@@ -30,9 +30,14 @@ interface LinkComponents<Part> {
   readonly onStatusChange: () => void;
 }
 
+/** A replica that is at most this much older than the cache is accepted at once, so that failovers stay quick. */
+const TOLERATED_SETBACK_MS = 5000;
+
 export class ReplyHandler<Part> {
   readonly #options: LinkOptions<Part>;
   readonly #link: LinkComponents<Part>;
+  /** When the primary last confirmed that the cache is current, or -Infinity if it reported a problem instead. */
+  #cacheCurrentAtMs = -Infinity;
 
   constructor(options: LinkOptions<Part>, link: LinkComponents<Part>) {
     this.#options = options;
@@ -84,11 +89,21 @@ export class ReplyHandler<Part> {
     // A response also reports the known regions and the peer's own health, which may make it the better primary.
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
     peer.noteStatus(answer, nowMs);
-    if (peer === peers.primary || peers.shouldReplacePrimary(peer, nowMs))
+    // If iad-1 fails and iad-2 has missed the last minute's changes, a switch to iad-2 would bring back deleted
+    // machines. The link's own pings therefore try iad-3 first. A lookup takes the response, since a client is waiting.
+    if (round !== undefined && peer !== peers.primary && this.#isOlderThanCache(answer, request.sentMs)) {
+      const isPing = round.callers.length === 0;
+      if (isPing) return rounds.keepAsFallback(round, { peer, answer, sentMs: request.sentMs }, "its replica is stale");
+    } else if (peer === peers.primary || peers.shouldReplacePrimary(peer, nowMs)) {
       this.#acceptAsPrimary(peer, answer, request.sentMs);
+    }
 
     // The round passes a good response to its callers. Otherwise, it tries the next peer.
     if (round !== undefined) rounds.takeAnswer(round, peer, answer, request.sentMs);
+  }
+
+  #isOlderThanCache({ stale_ms: staleMs }: Answer<Part>, sentMs: number): boolean {
+    return staleMs !== undefined && sentMs - staleMs < this.#cacheCurrentAtMs - TOLERATED_SETBACK_MS;
   }
 
   /** Makes or keeps the peer as the primary. Its response updates the ages of the cached apps, and ends any outage. */
@@ -98,6 +113,7 @@ export class ReplyHandler<Part> {
     // After a switch, the apps that have changed in the last seconds are requested first.
     mirror.prioritize(answer.recent ?? []);
     mirror.confirm(sentMs, answer); // The cache is current up to `sentMs`, minus the lag that the peer reports.
+    this.#cacheCurrentAtMs = peer.isBehind || peer.flaws > 0 ? -Infinity : sentMs;
     const hasStalenessChanged = staleness.take(sentMs, answer);
     const hasReachabilityChanged = outages.noteResponse();
     if (hasStalenessChanged || hasReachabilityChanged) onStatusChange();
@@ -113,7 +129,7 @@ export class ReplyHandler<Part> {
       peer.failedMs = nowMs;
       round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);
     }
-    // `secondBest` is the response of a peer that is still catching up with its cluster. Deliver that response, because
+    // `secondBest` is the response of a peer whose data is incomplete or outdated. Deliver that response, because
     // nothing better has arrived. If the primary has stopped responding, also make that peer the primary.
     if (round.secondBest !== undefined) {
       const { peer, answer, sentMs } = round.secondBest;

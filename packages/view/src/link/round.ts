@@ -37,6 +37,13 @@ export interface Caller<Part> {
   readonly done: (result: AskResult<Part>) => void;
 }
 
+export interface PeerResponse<Part> {
+  readonly peer: Peer<Part>;
+  readonly answer: Answer<Part>;
+  /** When the request was sent. */
+  readonly sentMs: number;
+}
+
 export class Round<Part> {
   readonly question: Question;
   readonly callers: readonly Caller<Part>[];
@@ -45,8 +52,8 @@ export class Round<Part> {
   readonly awaited = new Set<Peer<Part>>();
   /** Why each attempt failed, as in `10.0.0.1:7101: it has not caught up`. */
   readonly reasons: string[] = [];
-  /** The response of an agent that has not caught up. It is used if no better one arrives. */
-  secondBest: { readonly peer: Peer<Part>; readonly answer: Answer<Part>; readonly sentMs: number } | undefined;
+  /** The response of an agent whose data is incomplete or outdated. It is used if no better one arrives. */
+  secondBest: PeerResponse<Part> | undefined;
   /** Cancels the hedge timer, which asks a further agent if the response is slow. */
   cancelHedge: Cancel | undefined;
   cancelDeadline: Cancel | undefined;

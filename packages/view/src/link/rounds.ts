@@ -14,7 +14,7 @@ import type { Mirror } from "./mirror.js";
 import type { LinkOptions } from "./options.js";
 import type { Peer } from "./peer.js";
 import type { Peers } from "./peers.js";
-import { type AskResult, type Caller, resultsOf, Round } from "./round.js";
+import { type AskResult, type Caller, type PeerResponse, resultsOf, Round } from "./round.js";
 
 /** The fraction of a request's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
@@ -81,9 +81,16 @@ export class Rounds<Part> {
   takeAnswer(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
     if (!round.awaited.has(peer)) return;
     if (answer.failure === undefined && !peer.isBehind) return this.deliver(round, peer, answer);
-    // The response of an agent that has not caught up is kept, in case no better one arrives.
-    if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs };
-    round.giveUpOn(peer, answer.failure ?? "it has not caught up");
+    this.keepAsFallback(round, { peer, answer, sentMs }, "it has not caught up");
+  }
+
+  /** Asks the next agent. Unless this response is an error, it is kept in case no better one arrives. */
+  keepAsFallback(round: Round<Part>, response: PeerResponse<Part>, drawback: string): void {
+    const { failure } = response.answer;
+    if (!round.giveUpOn(response.peer, failure ?? drawback)) return;
+    // A stale replica is a better fallback than one that has not caught up, which may lack even old rows.
+    const isBetter = round.secondBest === undefined || (round.secondBest.peer.isBehind && !response.peer.isBehind);
+    if (failure === undefined && isBetter) round.secondBest = response;
     this.#askNext(round);
   }
 

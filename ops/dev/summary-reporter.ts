@@ -20,6 +20,13 @@ declare module "vitest" {
 
 export default class SummaryReporter implements Reporter {
   readonly #running = new Map<string, NodeJS.Timeout>();
+  /** The `patina` commands that were still running when a test timed out. */
+  readonly #unfinishedCommands = new Set<string>();
+
+  onTestCaseResult(test: TestCase): void {
+    if (!test.result().errors?.some(({ message }) => message.startsWith("Test timed out"))) return;
+    for (const command of runningCommands()) this.#unfinishedCommands.add(command);
+  }
 
   onTestModuleStart({ moduleId }: TestModule): void {
     this.#running.set(
@@ -46,11 +53,21 @@ export default class SummaryReporter implements Reporter {
     if (failures.length > 0) process.exitCode = 1;
     const lines = [
       ...[...reasons].sort(([, a], [, b]) => b - a).map(([reason, tests]) => `skipped ${tests}: ${reason}\n`),
+      ...[...this.#unfinishedCommands].map((command) => `running at a timeout: ${command}\n`),
       ...failures.map((failure) => `FAILED: ${failure}\n`),
     ];
     const [failed, skipped] = [failures.length, counts.skipped + counts.pending];
     process.stdout.write(`\n${lines.join("")}${counts.passed} passed, ${failed} failed, ${skipped} skipped\n`);
   }
+}
+
+/**
+ * Lists each running `patina` command with its age, its CPU time and the kernel function in which it waits. `epoll`
+ * means that the command is waiting for I/O or a timer, and `futex` means that its main thread is blocked.
+ */
+function runningCommands(): string[] {
+  const { error, stdout } = spawnSync("ps", ["-eww", "-o", "etime,time,wchan:20,args"], { encoding: "utf8" });
+  return error === undefined ? stdout.split("\n").filter((line) => line.includes("/bin/patina.js ")) : [];
 }
 
 function failuresIn(module: TestModule): string[] {

@@ -89,7 +89,7 @@ describe("the guide's examples run as printed", () => {
       " && sleep 12": "",
       " 8004": ` ${port}`,
       ":8004": `:${port}`,
-      ".patina/iad/1/agent.toml": `'^[^ ]*node .*${join(dir, "fleet/iad/1/agent.toml")}'`,
+      '"$PWD/.patina/iad/1/agent.toml"': `'^[^ ]*node .*${join(dir, "fleet/iad/1/agent.toml")}'`,
     });
     for (const [command, ready] of [
       ["node", "started 3"],

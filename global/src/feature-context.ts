@@ -8,8 +8,8 @@ import { catalogOnDemand, type GlobalContext } from "@patina/features";
 import type { Rib } from "@patina/placement";
 import type { Hono } from "hono";
 import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { Reloads } from "./index/reloads.js";
-import type { RibFiles } from "./index/rib-files.js";
+import type { IndexLoader } from "./index/reloads.js";
+import type { RouterStateFiles } from "./index/rib-files.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 import { regionRequests } from "./regions/region-requests.js";
 
@@ -19,9 +19,9 @@ interface Parts {
   /** The index in memory: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
   readonly rib: Rib;
   /** Holds the switches with which an operator turns features off. */
-  readonly files: RibFiles;
+  readonly files: RouterStateFiles;
   /** Knows whether the index has finished loading into memory. */
-  readonly reloads: Reloads;
+  readonly reloads: IndexLoader;
   /** Knows which regions may publish to the index. */
   readonly borders: PublisherAuth;
   /** Has the connections to the regions (`router.links`), and the cache of their apps' instances (`router.view`). */

@@ -10,7 +10,7 @@ import type { Daemon } from "@patina/daemon";
 import { Watches } from "@patina/view-io";
 import { defaultRouterConfig, Rib } from "@patina/placement";
 import { CleanupStack, systemNow } from "@patina/system";
-import { RouterMetrics, watchView } from "@patina/telemetry";
+import { RouterMetrics, addViewMetrics } from "@patina/telemetry";
 import type { RouterMap } from "@patina/view";
 import type { GlobalConfig } from "./config.js";
 import { PublisherAuth } from "./index/publisher-auth.js";
@@ -18,8 +18,8 @@ import { RepairRequests } from "./regions/repair-requests.js";
 import { recordOwnName } from "./own-name.js";
 import { introduceToExistingRegions } from "./regions/introductions.js";
 import { RouterDriver } from "./placement/router-driver.js";
-import { Reloads } from "./index/reloads.js";
-import { RibFiles } from "./index/rib-files.js";
+import { IndexLoader } from "./index/reloads.js";
+import { RouterStateFiles } from "./index/rib-files.js";
 import { IndexRows } from "./index/index-rows.js";
 import { buildApi } from "./router-api.js";
 import { type Components, type IndexComponents, isSwitchedOff, type Lookups } from "./router-components.js";
@@ -30,7 +30,7 @@ import * as features from "./features.js";
 export class GlobalTier {
   readonly #closing = new CleanupStack();
   /** The loader of the in-memory index, which is kept here so that a failed start can cancel a running load. */
-  #reloads: Reloads | undefined;
+  #reloads: IndexLoader | undefined;
 
   private constructor() {}
 
@@ -46,7 +46,7 @@ export class GlobalTier {
     } catch (thrown) {
       tier.#reloads?.close(); // A running load of the index must stop before the daemon closes the database.
       tier.#closing.add(() => daemon.stop());
-      return tier.#closing.closeAfter(thrown);
+      return tier.#closing.closeAllAndRethrow(thrown);
     }
   }
 
@@ -63,7 +63,7 @@ export class GlobalTier {
     const lookups = this.#startLookups(components, config);
 
     // Load the index now, and again whenever an operator changes a switch. A load runs in the background, in steps, so
-    // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `Reloads` makes
+    // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `IndexLoader` makes
     // the process exit if a load fails.
     const { memoryIndex, files, reloads } = index;
     reloads.reload().catch(() => undefined);
@@ -82,19 +82,19 @@ export class GlobalTier {
 
   #openIndex(daemon: Daemon, config: GlobalConfig): IndexComponents {
     // The files store the quarantined rows, and the switches with which an operator turns off features or index rows.
-    const files = new RibFiles(config.node_dir, daemon.log);
+    const files = new RouterStateFiles(config.node_dir, daemon.log);
     this.#closing.add(async () => files.close());
     // `memoryIndex` passes each invalid row to `repairRequests`, which asks the row's region to correct the row. In
     // turn, `repairRequests` reads the region's URLs from `memoryIndex`. This cycle is safe, because neither callback
     // runs during construction.
-    const memoryIndex: Rib = openMemoryIndex(daemon, files, (wrongRow) => repairRequests.tell(wrongRow));
+    const memoryIndex: Rib = openMemoryIndex(daemon, files, (wrongRow) => repairRequests.reportWrongRow(wrongRow));
     const repairRequests = new RepairRequests((region) => memoryIndex.regions.get(region)?.apis ?? [], daemon.log);
     this.#closing.add(() => repairRequests.close());
     const metrics = new RouterMetrics(daemon.metrics.registry, {
       apps: () => memoryIndex.fib.size,
       quarantined: () => memoryIndex.quarantine.size,
     });
-    const reloads = new Reloads(memoryIndex);
+    const reloads = new IndexLoader(memoryIndex);
     this.#reloads = reloads;
     return { memoryIndex, files, reloads, repairRequests, metrics };
   }
@@ -105,14 +105,14 @@ export class GlobalTier {
     const { keep: keepSeconds, address_column: addressColumn, only, spill: spills } = config.endpoints;
     const endpointRules = { addressColumn, only, spills };
     // The callbacks run only when metrics are scraped, by which time `routerDriver` and `watches` exist.
-    const countAppUpdate = watchView(daemon.metrics.registry, {
+    const countAppUpdate = addViewMetrics(daemon.metrics.registry, {
       followed: () => routerDriver.router.view.size,
       watchers: () => watches.watchers,
     });
     const routerDriver: RouterDriver = new RouterDriver({
       map: () => indexForLookup(components),
       switches: () => files.switches,
-      onWrongRow: (wrongRow) => repairRequests.tell(wrongRow),
+      onWrongRow: (wrongRow) => repairRequests.reportWrongRow(wrongRow),
       onUpdate: countAppUpdate,
       metrics,
       config: { ...defaultRouterConfig, silentKeepMs: keepSeconds * 1000, endpointRules },
@@ -126,13 +126,17 @@ export class GlobalTier {
     const watches: Watches = new Watches({ view: cachedApps, rules: endpointRules, isOff });
     this.#closing.add(() => watches.close());
     // Tell the cache whenever an app's index rows change, because the app may now run in other regions.
-    memoryIndex.follow((changedApp) => router.source.onRoutes(changedApp));
+    memoryIndex.follow((changedApp) => router.source.onIndexEntriesChanged(changedApp));
     return { routerDriver, watches };
   }
 }
 
 /** Creates the in-memory index, which is empty until it is loaded, and subscribes it to the database's changes. */
-function openMemoryIndex(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests["tell"]): Rib {
+function openMemoryIndex(
+  daemon: Daemon,
+  files: RouterStateFiles,
+  reportToRegion: RepairRequests["reportWrongRow"],
+): Rib {
   const memoryIndex = new Rib({
     rows: new IndexRows(daemon.database),
     journal: files.journal,
@@ -142,7 +146,7 @@ function openMemoryIndex(daemon: Daemon, files: RibFiles, reportToRegion: Repair
     onQuarantined: (row) => {
       const { table, app, region, reason, origin } = row;
       daemon.log.error({ table, app, region, reason, origin }, "a row was quarantined: lookups are ignoring it");
-      files.saveQuarantine();
+      files.saveQuarantineSoon();
       setImmediate(() => reportToRegion({ region, reason, ...(app === undefined ? {} : { app }) }));
     },
   });
@@ -168,8 +172,8 @@ async function openPublisherAuth(daemon: Daemon, { borders, gossip }: GlobalConf
  * so that the valid items keep working.
  */
 function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Components): void {
-  daemon.watchFinding("unusable-authorities", () => publisherAuth.fault);
-  daemon.watchFinding("unusable-switches", () => files.complaint);
+  daemon.watchFinding("unusable-authorities", () => publisherAuth.caFilesWarning);
+  daemon.watchFinding("unusable-switches", () => files.switchesError);
   daemon.watchFinding("quarantined-rows", () => {
     const { size } = memoryIndex.quarantine;
     if (size === 0) return undefined;

@@ -19,7 +19,7 @@ export function recordOwnName(daemon: Daemon): Stop {
     isDue = false;
     const namesakes = database.workers.nodesNamed(config.worker).filter((node) => node !== nodeId);
     const rows = [
-      ...database.workers.naming(nodeId, config.worker), // Empty if the name is already recorded.
+      ...database.workers.buildNameWrites(nodeId, config.worker), // Empty if the name is already recorded.
       ...namesakes.map((node) => ({ table: WORKERS_TABLE_NAME, values: { node }, deleted: true })),
     ];
     if (rows.length === 0) return;

@@ -12,7 +12,7 @@ import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { PublisherAuth } from "./index/publisher-auth.js";
 import { introduceRouters } from "./regions/introductions.js";
-import { logContacts, recordRegionOutages } from "./regions/outages.js";
+import { logReachabilityChanges, recordRegionOutages } from "./regions/outages.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 
 interface RegionWatchOptions {
@@ -33,15 +33,15 @@ export function watchRegions(daemon: Daemon, { rib, borders, metrics, routerDriv
   // A region whose CA has been removed is no longer expected. Its row stays, but its missing heartbeats raise no alert.
   const expectedRegions = (): RegionState[] =>
     [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-  metrics.watchRegions(() => gradesOf(expectedRegions(), systemNow(), routerDriver.config));
+  metrics.addRegionsGauge(() => gradesOf(expectedRegions(), systemNow(), routerDriver.config));
   const lostRegions = (): string[] =>
     expectedRegions().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
   watchLost(daemon, lostRegions);
-  logContacts(daemon.log, router.links);
+  logReachabilityChanges(daemon.log, router.links);
   recordRegionOutages(daemon, router.links, lostRegions);
   // The next introduction is due when a heartbeat becomes overdue, so plan it anew when the CAs or heartbeats change.
   const planIntroductions = introduceRouters(daemon, expectedRegions);
-  borders.onRead(planIntroductions);
+  borders.onCasReloaded(planIntroductions);
   rib.followRegions(planIntroductions);
 }
 

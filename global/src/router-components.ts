@@ -7,8 +7,8 @@ import type { Feature, Rib } from "@patina/placement";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Watches } from "@patina/view-io";
 import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { Reloads } from "./index/reloads.js";
-import type { RibFiles } from "./index/rib-files.js";
+import type { IndexLoader } from "./index/reloads.js";
+import type { RouterStateFiles } from "./index/rib-files.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 import type { RepairRequests } from "./regions/repair-requests.js";
 
@@ -16,9 +16,9 @@ export interface IndexComponents {
   /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
   readonly memoryIndex: Rib;
   /** Stores the invalid rows, and the "switches" with which an operator turns off features or parts of the index. */
-  readonly files: RibFiles;
+  readonly files: RouterStateFiles;
   /** Fills `memoryIndex` from the database. */
-  readonly reloads: Reloads;
+  readonly reloads: IndexLoader;
   /** Asks a region to correct a wrong row. */
   readonly repairRequests: RepairRequests;
   readonly metrics: RouterMetrics;
@@ -37,6 +37,6 @@ export interface Lookups {
   readonly watches: Watches;
 }
 
-export function isSwitchedOff(files: RibFiles, feature: Feature): boolean {
+export function isSwitchedOff(files: RouterStateFiles, feature: Feature): boolean {
   return files.switches.features.includes(feature);
 }

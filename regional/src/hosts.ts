@@ -4,4 +4,4 @@
  */
 export type { HostAgent, RouterReports } from "./machines/host-agent.js";
 export { SCHEMA_FILES } from "./tier.js";
-export { WorkerParts } from "./workers/worker-parts.js";
+export { WorkerTracking } from "./workers/worker-parts.js";

@@ -17,14 +17,14 @@ import { PlacementFinder } from "./placement/placement.js";
 import { parseToken, type WriteWaiter } from "./placement/read-your-writes.js";
 import type { WorkerView } from "./placement/worker-view.js";
 import type { Routers } from "./routers/routers.js";
-import type { WorkerParts } from "./workers/worker-parts.js";
+import type { WorkerTracking } from "./workers/worker-parts.js";
 
 const WAIT_DEFAULT_MS = 1000;
 
 export interface LookupParts {
   readonly daemon: Daemon;
   /** Tracks the state of all workers in the region. */
-  readonly workers: WorkerParts;
+  readonly workers: WorkerTracking;
   readonly appReader: AppReader;
   /** The caches and feeds with which this agent resolves apps. */
   readonly worker: WorkerView;
@@ -119,5 +119,5 @@ async function awaitRequestedWrite(c: Context, waiting: WriteWaiter): Promise<{ 
   if (text === undefined) return {};
   const withinMs = Number(c.req.query("wait_ms") ?? WAIT_DEFAULT_MS);
   if (!(withinMs >= 0)) throw new AppError("bad-request", `wait_ms=${c.req.query("wait_ms")} is not a number`);
-  return { waited: await waiting.until(parseToken(text), withinMs) };
+  return { waited: await waiting.waitForWrite(parseToken(text), withinMs) };
 }

@@ -6,30 +6,30 @@
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
 import { everySeconds, type Stop } from "@patina/system";
-import { RegionFinder } from "./routers/region-finder.js";
+import { PeerFinder } from "./routers/region-finder.js";
 import { Routers } from "./routers/routers.js";
-import { BorderDriver } from "./border/border-driver.js";
+import { PublisherDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
 import { appClasses } from "./machines/app-list.js";
 import { AppReader } from "./machines/app-reader.js";
-import { silentNodesIn } from "./machines/silent-nodes.js";
+import { openDownNodesFile } from "./machines/silent-nodes.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { recordWorkerOutages } from "./workers/outages.js";
-import { serveHealth } from "./workers/unhealthy-apps-route.js";
-import { WorkerParts } from "./workers/worker-parts.js";
+import { serveUnhealthyApps } from "./workers/unhealthy-apps-route.js";
+import { WorkerTracking } from "./workers/worker-parts.js";
 
 type Config = ReturnType<typeof regionalConfigSchema.parse>;
 
 interface Components {
   /** Asks the routers about agents of this region that gossip cannot see, for example across a partition. */
-  readonly peerFinder: RegionFinder;
+  readonly peerFinder: PeerFinder;
   /** Tells the routers which apps this region runs. */
-  readonly publisher: BorderDriver;
+  readonly publisher: PublisherDriver;
   /** Tracks which of the region's workers are up, drained or removed. */
-  readonly workerTracking: WorkerParts;
+  readonly workerTracking: WorkerTracking;
 }
 
 await runProgram({
@@ -72,15 +72,15 @@ function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
     schemaSql: builtInSchema(config.machine_owners),
-    // To spread the load, `inOrder` shuffles the routers by a key. The region's name gives all its agents one order.
-    globalApis: () => routers.inOrder(config.cluster.name),
+    // To spread the load, `urlsInOrderFor` shuffles the routers by a key. The region's name gives all its agents one order.
+    globalApis: () => routers.urlsInOrderFor(config.cluster.name),
     isStandalone: () => routers.isStandalone,
   } as const;
 }
 
 function createComponents(config: Config, daemon: Daemon, routers: Routers): Components {
-  const peerFinder = new RegionFinder(daemon, routers);
-  const publisher = new BorderDriver({
+  const peerFinder = new PeerFinder(daemon, routers);
+  const publisher = new PublisherDriver({
     daemon,
     routers,
     // An agent that started empty must join any existing agents of its region before it publishes.
@@ -88,10 +88,10 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
     holdDownMs: config.summary.hold_down_ms,
     location: config.location,
   });
-  const workerTracking = new WorkerParts(daemon, {
+  const workerTracking = new WorkerTracking(daemon, {
     addressColumn: config.endpoints.address_column,
     routerReports: peerFinder,
-    silent: silentNodesIn(daemon), // Remembers across restarts which nodes are down.
+    silent: openDownNodesFile(daemon), // Remembers across restarts which nodes are down.
   });
   return { peerFinder, publisher, workerTracking };
 }
@@ -101,7 +101,7 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
   const { address_column: addressColumn, only, keep: keepSeconds, spill: spills } = config.endpoints;
   const endpointRules = { addressColumn, only, spills };
   // If the reader cannot compute an app's class (`serving` or `standby`), the publisher supplies the last known class.
-  const appReader = new AppReader(daemon.database, (name) => publisher.lastClass(name));
+  const appReader = new AppReader(daemon.database, (name) => publisher.fallbackClass(name));
   // Answers lookups from the local database, and from a cache of what the routers report about other regions.
   const lookups = openWorkerView({
     daemon,
@@ -120,9 +120,9 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
     endpointRules,
     view: lookups.view,
     ownRegion: config.cluster.name,
-    routers: () => routers.inOrder(daemon.nodeId), // The node id gives each agent its own order.
+    routers: () => routers.urlsInOrderFor(daemon.nodeId), // The node id gives each agent its own order.
     followCatalog: catalogOnDemand(daemon, lookups.catalog),
-    knownUnhealthyApps: serveHealth(routes, routeParts),
+    knownUnhealthyApps: serveUnhealthyApps(routes, routeParts),
     standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },
     isSwitchedOff: () => false, // Only routers have emergency switches.
   };

@@ -7,7 +7,7 @@ import { API } from "@patina/contract";
 import { addEndpointsRoute, LINK_PATH, linkSocket, watchSocket } from "@patina/view-io";
 import { Hono } from "hono";
 import { appCount, appList } from "./machines/app-list.js";
-import type { BorderDriver } from "./border/border-driver.js";
+import type { PublisherDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
 import { addWorkerRoutes } from "./workers/routes.js";
 import { addInstancesRoute, addPlacementRoute, type LookupParts } from "./lookup-routes.js";
@@ -18,7 +18,7 @@ import { addWorkerReportRoute } from "./workers/worker-report.js";
 
 export interface RegionalParts extends LookupParts {
   /** The publisher, which tells the routers which apps this region has. */
-  readonly border: BorderDriver;
+  readonly border: PublisherDriver;
 }
 
 /** Returns the `routes`, and the `handlers` that bypass the HTTP framework: a fast path for lookups, and WebSockets. */

@@ -1,5 +1,5 @@
 /** The HTTP routes that stay open and stream changes as lines of JSON: of one app, or of the region's catalog. */
-import { leaseOf, serve } from "@patina/api";
+import { admittedRequestOf, serve } from "@patina/api";
 import { AppError, appNameProblem } from "@patina/base";
 import { API, NDJSON } from "@patina/contract";
 import { streamWatch } from "@patina/view-io";
@@ -36,7 +36,7 @@ function watchInRegion(c: Context, streams: AppStreams, appName: string): Respon
 
 /** Identifies the client, for the limit on its open streams. */
 function quotaKeyOf(c: Context): string {
-  return leaseOf(c).share;
+  return admittedRequestOf(c).share;
 }
 
 /** Streams lines of JSON. The signal that `open` receives fires when the client disconnects. */

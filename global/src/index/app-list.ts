@@ -37,7 +37,11 @@ export async function firstAfter(fib: Fib, after: string, count: number, part = 
   const slices = new Slices();
   if (part === "") return fib.appsAfter(after, count);
   const matches: string[] = [];
-  for (let last: string | undefined = after; last !== undefined && matches.length < count; await slices.next()) {
+  for (
+    let last: string | undefined = after;
+    last !== undefined && matches.length < count;
+    await slices.yieldToRequests()
+  ) {
     const names = fib.appsAfter(last, NAMES_PER_TURN);
     matches.push(...names.filter((name) => name.toLowerCase().includes(part)));
     last = names.at(-1);

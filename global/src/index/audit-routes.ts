@@ -12,7 +12,7 @@ import { API, type GivenAnswer } from "@patina/contract";
 import type { Rib, StoredPlacement } from "@patina/placement";
 import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
-import type { Reloads } from "./reloads.js";
+import type { IndexLoader } from "./reloads.js";
 import type { IndexRows, WithdrawnRow } from "./index-rows.js";
 import { INDEX } from "../tier.js";
 import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.js";
@@ -22,7 +22,7 @@ export interface AuditParts {
   readonly index: IndexRows;
   /** The index in memory, which supplies the checksums and each region's number of apps. */
   readonly rib: Rib;
-  readonly reloads: Pick<Reloads, "assertLoaded">;
+  readonly reloads: Pick<IndexLoader, "assertLoaded">;
 }
 
 type IndexPage = GivenAnswer<typeof API.listPlacements>;
@@ -35,8 +35,8 @@ export function addAuditRoutes(app: Hono, { index, rib: memoryIndex, reloads }: 
     const region = c.req.query("region") ?? "";
     const count = parsePartCount(c);
     reloads.assertLoaded();
-    const appCount = memoryIndex.fib.appsIn(region);
-    return { rows: appCount, sums: memoryIndex.sumsOf(region, count) };
+    const appCount = memoryIndex.fib.appCountIn(region);
+    return { rows: appCount, sums: memoryIndex.bucketChecksumsOf(region, count) };
   });
   serve(app, API.listPlacementParts, async (c) => pageOfWantedParts(c, index));
   serve(app, API.listPlacements, async (c) => pageOfAllRows(c, index));
@@ -76,7 +76,7 @@ async function pageOfWantedParts(c: Context, index: IndexRows): Promise<IndexPag
   const budget = new PageBudget();
 
   // A cursor with a rowid means that all withdrawn rows have been sent.
-  const withdrawnBatches = afterRowid === undefined ? index.withdrawn(region, scannedPerStep, afterApp) : [];
+  const withdrawnBatches = afterRowid === undefined ? index.tombstonePages(region, scannedPerStep, afterApp) : [];
   for (const batch of withdrawnBatches) {
     for (const each of batch) {
       budget.countScannedRow();
@@ -87,12 +87,12 @@ async function pageOfWantedParts(c: Context, index: IndexRows): Promise<IndexPag
       }
       if (budget.isSpent) return { withdrawn, rows, next: `withdrawn:${each.app}` };
     }
-    await slices.next();
+    await slices.yieldToRequests();
   }
 
   let after = afterRowid === undefined ? BEFORE_ALL_ROWS : BigInt(afterRowid);
   for (;;) {
-    const names = index.namesOf(region, after, scannedPerStep);
+    const names = index.rowidsAndAppsOf(region, after, scannedPerStep);
     for (const [rowid, name] of names) {
       budget.countScannedRow();
       if (isWanted(name)) {
@@ -104,7 +104,7 @@ async function pageOfWantedParts(c: Context, index: IndexRows): Promise<IndexPag
       after = rowid;
     }
     if (names.length < scannedPerStep) return { withdrawn, rows, next: null };
-    await slices.next();
+    await slices.yieldToRequests();
   }
 }
 
@@ -126,9 +126,9 @@ async function pageOfAllRows(c: Context, index: IndexRows): Promise<IndexPage> {
 async function allWithdrawn(index: IndexRows, region: string): Promise<IndexPage["withdrawn"]> {
   const slices = new Slices();
   const withdrawn = [];
-  for (const batch of index.withdrawn(region, INDEX.rowsPerPageMax)) {
+  for (const batch of index.tombstonePages(region, INDEX.rowsPerPageMax)) {
     withdrawn.push(...batch.map(withdrawnRowJson));
-    await slices.next();
+    await slices.yieldToRequests();
   }
   return withdrawn;
 }

@@ -130,7 +130,7 @@ function assertAdmitted(
   // A region's generation rises when the region is restored from a backup. A publisher that sends a lower generation
   // than the index has is still using the data from before the restore.
   const generation = memoryIndex.regions.get(region)?.generation ?? 0;
-  const appCount = memoryIndex.fib.appsIn(region);
+  const appCount = memoryIndex.fib.appCountIn(region);
   const refusal = admission.judge(signingRegion, publication, { generation, rows: appCount, heartbeat }, systemNow());
   if (refusal === undefined) return;
   const hint = HINTS[refusal.code];

@@ -97,25 +97,29 @@ export class IndexRows implements RibRows {
       const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
       rows.push(...this.#database.read(pageSql, params).map(this.#toPlacement));
       from = whereApp(">", end);
-      await timeSlices.next();
+      await timeSlices.yieldToRequests();
     }
     return rows;
   }
 
   /** Lists the rowids and app names of a region's rows, in rowid order, starting after the rowid `after`. */
-  namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
+  rowidsAndAppsOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
     return this.#database
       .read(NAMES, [region, after, BigInt(rowsMax)])
       .map(([rowid, app]) => [rowid as bigint, String(app)]);
   }
 
-  /** Reads the row with a rowid that `namesOf` has just returned. */
+  /** Reads the row with a rowid that `rowidsAndAppsOf` has just returned. */
   placementAt(rowid: bigint): StoredPlacement {
     return this.#toPlacement(must(this.#database.read(`${PLACEMENTS} WHERE rowid = ?`, [rowid])[0], "a row"));
   }
 
   /** Yields the region's tombstones that have not been purged yet, in pages. */
-  *withdrawn(region: string, rowsMax: number, afterApp?: string): Generator<readonly WithdrawnRow[], void, undefined> {
+  *tombstonePages(
+    region: string,
+    rowsMax: number,
+    afterApp?: string,
+  ): Generator<readonly WithdrawnRow[], void, undefined> {
     const keySuffix = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
     for (;;) {

@@ -3,44 +3,47 @@
  * routes list and retry the quarantine, which holds the invalid index rows that are kept out of the map. The other two
  * read and set the "switches", with which an operator can turn off parts of the index or features at this router.
  */
-import { bodyOf, type EventsPort, leaseOf, serve } from "@patina/api";
+import { bodyOf, type EventsPort, admittedRequestOf, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import type { Rib } from "@patina/placement";
 import type { Hono } from "hono";
-import type { Reloads } from "./reloads.js";
-import type { RibFiles } from "./rib-files.js";
+import type { IndexLoader } from "./reloads.js";
+import type { RouterStateFiles } from "./rib-files.js";
 
 export interface MapParts {
   /** The map and its quarantine. */
   readonly rib: Rib;
   /** Rebuilds the map from the database, which validates every row again. */
-  readonly reloads: Reloads;
+  readonly reloads: IndexLoader;
   /** Keeps the quarantine and the switches on disk. */
-  readonly files: RibFiles;
+  readonly files: RouterStateFiles;
 }
 
 export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, auditLog: EventsPort): void {
-  serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(toDocument) }));
+  serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(quarantinedRowJson) }));
   serve(app, API.retryMapQuarantine, async () => {
     const before = rib.quarantine.size;
     // Suspects are rows that appear to have crashed the process. The reload tries them again too.
     rib.quarantine.clearSuspects();
     await reloads.reload();
-    files.saveQuarantine();
+    files.saveQuarantineSoon();
     const { size } = rib.quarantine;
     return { applied: Math.max(0, before - size), remaining: size }; // Others may have been quarantined meanwhile.
   });
   serve(app, API.getSwitches, () => files.switches);
   serve(app, API.setSwitches, async (c) => {
-    await files.switch(await bodyOf(c, API.setSwitches));
+    await files.setSwitches(await bodyOf(c, API.setSwitches));
     const off = Object.values(files.switches).flat().join(", ");
-    await auditLog.done(leaseOf(c), { action: "switch", subject: off === "" ? "everything on" : `off: ${off}` });
+    await auditLog.recordDone(admittedRequestOf(c), {
+      action: "switch",
+      subject: off === "" ? "everything on" : `off: ${off}`,
+    });
     return files.switches;
   });
 }
 
 /** Converts a quarantined row for the API. `lastGood` is the row's last valid value, which lookups keep using. */
-export function toDocument(
+export function quarantinedRowJson(
   row: ReturnType<Rib["quarantine"]["list"]>[number],
 ): Answer<typeof API.listMapQuarantine>["rows"][number] {
   const { table, app, region, reason, origin, sinceMs, lastGood } = row;

@@ -28,7 +28,7 @@ async function open(): Promise<Opened> {
   const borders = await PublisherAuth.open({ authorities: dir, isInsecure: false, isRevoked: () => false, log });
   borders.close();
   expect(borders.regions.every((region) => borders.mayPublish(region)) && !borders.mayPublish("syd")).toBe(true);
-  return { regions: borders.regions, errors, fault: borders.fault };
+  return { regions: borders.regions, errors, fault: borders.caFilesWarning };
 }
 
 test("an unreadable file excludes only its region, and is reported", async () => {

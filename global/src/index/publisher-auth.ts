@@ -81,7 +81,7 @@ export class PublisherAuth {
   }
 
   /** The warning for `patina status`, or undefined if all CA files are valid. */
-  get fault(): string | undefined {
+  get caFilesWarning(): string | undefined {
     if (this.#problems.size === 0) return undefined;
     const listed = [...this.#problems.values()].slice(0, LISTED_MAX).join("; ");
     const more = this.#problems.size > LISTED_MAX ? `; and ${this.#problems.size - LISTED_MAX} more` : "";
@@ -89,7 +89,7 @@ export class PublisherAuth {
   }
 
   /** Sets the single listener, which is called after each reload because `regions` may have changed. */
-  onRead(listener: () => void): void {
+  onCasReloaded(listener: () => void): void {
     this.#onRead = listener;
   }
 

@@ -8,7 +8,7 @@ import { AppError } from "@patina/base";
 import type { Rib } from "@patina/placement";
 import { Slices } from "@patina/system";
 
-export class Reloads {
+export class IndexLoader {
   readonly #map: Rib;
   #running: Promise<void> | undefined;
   /** Set by each request, and cleared when a pass over all rows begins. */
@@ -62,11 +62,11 @@ export class Reloads {
     try {
       while (this.#needsNewPass) {
         this.#needsNewPass = false;
-        await slices.next(); // Lets the event loop serve requests.
+        await slices.yieldToRequests(); // Lets the event loop serve requests.
         if (this.#isClosed) return;
         // Each iteration applies one more batch of rows to the map.
-        for (const _ of this.#map.reloading()) {
-          await slices.next();
+        for (const _ of this.#map.reloadInSteps()) {
+          await slices.yieldToRequests();
           if (this.#isClosed) return;
           if (this.#needsNewPass) break;
         }

@@ -3,7 +3,7 @@
  * an operator does this, routers cannot tell a retired region from one that is down. The request is rejected while the
  * region could still publish, since its rows would come back.
  */
-import { leaseOf, serve } from "@patina/api";
+import { admittedRequestOf, serve } from "@patina/api";
 import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
@@ -29,7 +29,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     const removeAll = async (): Promise<number> => {
       const slices = new Slices();
       let apps = 0;
-      for (let after: string | undefined; ; await slices.next()) {
+      for (let after: string | undefined; ; await slices.yieldToRequests()) {
         const rows = await index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
         if (rows.length === 0) break;
         apps += await writeRows(
@@ -44,7 +44,10 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     };
     // Run the removal, and record it in the audit log under the caller's name.
     const operation = { action: "retire", subject: `region ${region}` };
-    return { region, apps: await daemon.events.during(leaseOf(c), operation, removeAll, (apps) => `${apps} apps`) };
+    return {
+      region,
+      apps: await daemon.events.runAndRecord(admittedRequestOf(c), operation, removeAll, (apps) => `${apps} apps`),
+    };
   });
 }
 

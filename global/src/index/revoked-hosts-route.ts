@@ -3,7 +3,7 @@
  * too, and `iad` must likewise reject a revoked router. The two clusters share no database, so they swap their lists
  * through this route: an agent of `iad` sends its region's revoked hosts, and gets the revoked routers in return.
  */
-import { bodyOf, leaseOf, serve } from "@patina/api";
+import { bodyOf, admittedRequestOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -11,7 +11,7 @@ import type { Hono } from "hono";
 
 export function addRevokedHostsRoute(app: Hono, { access, config }: Daemon): void {
   serve(app, API.exchangeRevokedHosts, async (c) => {
-    const { isGuest, cluster: region, name = "" } = leaseOf(c).caller;
+    const { isGuest, cluster: region, name = "" } = admittedRequestOf(c).caller;
     // A "guest" is an agent of another cluster. Its certificate determines the region, so it cannot revoke another
     // region's hosts.
     if (isGuest !== true || region === undefined)

@@ -18,7 +18,7 @@ import { SavedQuarantine } from "./saved-quarantine.js";
 
 const SWITCHES_FILE = "switches.json";
 
-export class RibFiles {
+export class RouterStateFiles {
   readonly journal: Journal;
   readonly quarantine: Quarantine;
   readonly #log: Logger;
@@ -46,7 +46,7 @@ export class RibFiles {
   }
 
   /** Why the switches file cannot be read, or undefined if it can. */
-  get complaint(): string | undefined {
+  get switchesError(): string | undefined {
     return this.#switchesError;
   }
 
@@ -55,13 +55,13 @@ export class RibFiles {
   }
 
   /** Saves new switches, and resolves when the listeners have applied them. */
-  async switch(switches: Switches): Promise<void> {
+  async setSwitches(switches: Switches): Promise<void> {
     this.#switchesFile.write(switches);
     await this.#applySwitches(switches);
   }
 
   /** Saves the quarantine after a short delay, because invalid rows often arrive in bursts. */
-  saveQuarantine(): void {
+  saveQuarantineSoon(): void {
     this.#savedQuarantine.saveSoon();
   }
 

@@ -15,8 +15,8 @@ import { ReplicatedDatabase } from "@patina/database";
 import { createLogger } from "@patina/telemetry";
 import { INDEX } from "../tier.js";
 import { addAuditRoutes } from "./audit-routes.js";
-import { Reloads } from "./reloads.js";
-import { RibFiles } from "./rib-files.js";
+import { IndexLoader } from "./reloads.js";
+import { RouterStateFiles } from "./rib-files.js";
 import { IndexRows } from "./index-rows.js";
 
 const schemaSql = ["010-placements", "020-regions"]
@@ -42,8 +42,8 @@ afterEach(async () => {
 });
 
 /** Starts a process with the present files and tables. It ends when it processes a given app, as a bug would cause. */
-function start(endsOver?: string): { readonly rib: Rib; readonly files: RibFiles; readonly told: string[] } {
-  const files = new RibFiles(dir, log);
+function start(endsOver?: string): { readonly rib: Rib; readonly files: RouterStateFiles; readonly told: string[] } {
+  const files = new RouterStateFiles(dir, log);
   opened.push(files);
   const told: string[] = [];
   const rib = new Rib({
@@ -54,10 +54,10 @@ function start(endsOver?: string): { readonly rib: Rib; readonly files: RibFiles
     wallMs: () => systemNow().wallMs,
     onQuarantined: ({ region, reason }) => {
       told.push(`${region}: ${reason}`);
-      files.saveQuarantine();
+      files.saveQuarantineSoon();
     },
   });
-  const reloads = new Reloads(rib);
+  const reloads = new IndexLoader(rib);
   opened.push(reloads);
   files.onSwitched(() => reloads.reload());
   rib.follow((app) => {
@@ -194,14 +194,14 @@ test("rows of a switched-off table stay as they were, even if deleted; switched 
   const { rib, files } = start();
   write(rib, placement("web"));
   write(rib, placement("db"));
-  await files.switch({ tables: [], origins: ["iad"], features: [] });
+  await files.setSwitches({ tables: [], origins: ["iad"], features: [] });
   write(rib, placement("web", "standby"));
   write(rib, { ...placement("db"), deleted: true });
   write(rib, placement("new"));
   write(rib, placement("web", "serving", "fra"));
   expect(classes(rib, "web")).toEqual(["fra serving", "iad serving"]);
   expect([classes(rib, "db"), classes(rib, "new")]).toEqual([["iad serving"], []]);
-  await files.switch({ tables: [], origins: [], features: [] });
+  await files.setSwitches({ tables: [], origins: [], features: [] });
   expect(["web", "db", "new"].map((app) => classes(rib, app))).toEqual([
     ["fra serving", "iad standby"],
     [],
@@ -215,7 +215,7 @@ test("a reload in steps neither loses nor reverts changes that happen between tw
   for (const app of ["", ...apps])
     for (const region of ["fra", "iad"]) write(undefined, placement(app, "serving", region));
   damage("X'00ff'", "CAST(X'ff' AS TEXT)");
-  const pieces = rib.reloading();
+  const pieces = rib.reloadInSteps();
   let seen = 0;
   while (pieces.next().done !== true) {
     expect(
@@ -262,7 +262,7 @@ test("a reload removes apps whose rows disappeared unnoticed, however many", () 
   const { rib } = start();
   for (let i = 0; i < 1200; i++) write(rib, placement(`app-${i}`));
   for (let i = 1; i < 1200; i++) write(undefined, { ...placement(`app-${i}`), deleted: true });
-  const pieces = [...rib.reloading()];
+  const pieces = [...rib.reloadInSteps()];
   expect(pieces.length).toBeGreaterThan(2);
   expect(rib.fib.appsAfter("", Infinity)).toEqual(["app-0"]);
 });
@@ -270,7 +270,7 @@ test("a reload removes apps whose rows disappeared unnoticed, however many", () 
 test("a reload that is requested during another one starts it again", async () => {
   const { rib } = start();
   for (let i = 0; i < 1100; i++) write(undefined, placement(`app-${i}`));
-  const reloads = new Reloads(rib);
+  const reloads = new IndexLoader(rib);
   const first = reloads.reload();
   while (rib.fib.size === 0) await new Promise((resolve) => setImmediate(resolve));
   expect(rib.fib.size).toBeLessThan(1100);
@@ -317,24 +317,24 @@ test("a region gets only its own removed rows, in pages", () => {
   for (const region of ["fra", "miad", "iad-2"]) for (let i = 0; i < 20; i++) withdraw(`gone-${i}`, region);
   write(undefined, placement("there"));
   const read = vi.spyOn(database, "read");
-  const pieces = [...new IndexRows(database).withdrawn("iad", 2)].map((rows) => rows.map(({ app }) => app));
+  const pieces = [...new IndexRows(database).tombstonePages("iad", 2)].map((rows) => rows.map(({ app }) => app));
   expect(pieces).toEqual([["gone-0", "gone-1"], ["gone-2", "gone-3"], ["gone-4"]]);
   expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(5);
 });
 
 test("a part with a row that the map has not taken has no sum, so that its border reads it", async () => {
   const { rib, files } = start();
-  const unsummed = (): number[] => rib.sumsOf("iad", 8).flatMap((sum, part) => (sum === null ? part : []));
+  const unsummed = (): number[] => rib.bucketChecksumsOf("iad", 8).flatMap((sum, part) => (sum === null ? part : []));
   for (const app of ["web", "db"]) write(rib, placement(app));
   write(rib, placement(".."));
   expect(unsummed()).toEqual([partOf("..") % 8]);
   write(rib, { ...placement(".."), deleted: true });
-  await files.switch({ tables: [], origins: ["iad"], features: [] });
+  await files.setSwitches({ tables: [], origins: ["iad"], features: [] });
   expect(unsummed()).toEqual([]);
   write(rib, placement("web", "standby"));
   write(rib, { ...placement("db"), deleted: true });
   expect(new Set(unsummed())).toEqual(new Set([partOf("web") % 8, partOf("db") % 8]));
-  await files.switch({ tables: [], origins: [], features: [] });
+  await files.setSwitches({ tables: [], origins: [], features: [] });
   expect(unsummed()).toEqual([]);
 });
 
@@ -342,7 +342,7 @@ describe("the routes of an audit", () => {
   function routes(isLoaded = true): (path: string) => Promise<Answer<typeof API.listPlacementParts>> {
     const { rib } = start();
     const app = new Hono().onError((thrown) => problemResponse(thrown));
-    const reloads = isLoaded ? { assertLoaded: () => undefined } : new Reloads(rib);
+    const reloads = isLoaded ? { assertLoaded: () => undefined } : new IndexLoader(rib);
     addAuditRoutes(app, { index: new IndexRows(database), rib, reloads });
     return async (path) => (await app.request(`/v1/placements/${path}`)).json() as never;
   }

@@ -6,7 +6,7 @@
 import { assert } from "@patina/base";
 import type { Placement } from "@patina/placement";
 
-export class AgedText {
+export class PlacementJsonTemplate {
   /** The JSON text before, between and after the ages. With two regions, there are three pieces. */
   readonly #pieces: readonly string[];
   /** The text's size in UTF-8, without the ages. */
@@ -38,7 +38,7 @@ export class AgedText {
   }
 
   /** Returns the JSON text with `ages` filled in, and its size in UTF-8. Pass one age per region, in their order. */
-  at(ages: readonly number[]): { json: string; bytes: number } {
+  renderWithAges(ages: readonly number[]): { json: string; bytes: number } {
     assert(ages.length === this.#pieces.length - 1, "one age a region");
     let json = this.#pieces[0] ?? "";
     let bytes = this.bytes;

@@ -16,7 +16,7 @@ import { gradeOf, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import { regionRequests } from "../regions/region-requests.js";
 import type { RouterDriver } from "./router-driver.js";
-import { toDocument } from "../index/map-routes.js";
+import { quarantinedRowJson } from "../index/map-routes.js";
 
 /** A safety limit on the number of regions that are asked. Real fleets have fewer. */
 const REGIONS_MAX = 256;
@@ -58,7 +58,7 @@ function explainRouter({ daemon, rib: memoryIndex, routerDriver }: ExplainParts,
     quarantine: quarantine
       .list()
       .filter((row) => row.app === app || row.app === undefined)
-      .map(toDocument),
+      .map(quarantinedRowJson),
   };
 }
 
@@ -86,7 +86,7 @@ async function explainRegion(
     region,
     generation: heartbeat?.generation ?? null,
     ...gradeOf(heartbeat, now, routerDriver.config),
-    ...routerDriver.healthOf(region),
+    ...routerDriver.connectionHealthOf(region),
   };
   try {
     return {

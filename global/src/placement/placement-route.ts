@@ -11,13 +11,13 @@
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Placement, ResolveOptions } from "@patina/placement";
-import { PLACEMENT_STATUS, resolveOptions } from "@patina/view-io";
+import { PLACEMENT_STATUS, parseResolveOptions } from "@patina/view-io";
 import { monotonicMs } from "@patina/system";
 import type { AgentMetrics } from "@patina/telemetry";
 import type { CachedPlacement } from "@patina/view";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
-import { AgedText } from "./aged-text.js";
+import { PlacementJsonTemplate } from "./aged-text.js";
 import type { RouterDriver } from "./router-driver.js";
 
 /** The size of the cache. The least recently used responses are evicted first. */
@@ -29,7 +29,7 @@ const REVALIDATED_SIZE_FACTOR = 3;
 interface MaxAgeEntry {
   /** Returns the age of each region's data, or undefined once the app has changed or the data is too old. */
   readonly agesAt: CachedPlacement["agesAt"];
-  readonly text: AgedText;
+  readonly text: PlacementJsonTemplate;
 }
 
 /** A cached response that is served only after the regions have confirmed that nothing has changed. */
@@ -58,13 +58,16 @@ export function addPlacementRoute(
   // The normal route serves the first request for a URL, and fills the cache.
   serve(app, API.getPlacement, async (c) => {
     const name = c.req.param("app");
-    const options = resolveOptions((it) => c.req.query(it));
+    const options = parseResolveOptions((it) => c.req.query(it));
     const { pathname, search } = new URL(c.req.url);
     const cachedPlacement =
       options.maxAgeMs === undefined ? undefined : routerDriver.router.resolver.fromCache(name, options);
     if (cachedPlacement !== undefined) {
-      byUrl.set(pathname + search, { agesAt: cachedPlacement.agesAt, text: new AgedText(cachedPlacement.placement) });
-      routerDriver.count("found");
+      byUrl.set(pathname + search, {
+        agesAt: cachedPlacement.agesAt,
+        text: new PlacementJsonTemplate(cachedPlacement.placement),
+      });
+      routerDriver.recordLookupResult("found");
       return cachedPlacement.placement;
     }
     const placement = await routerDriver.resolve(name, options);
@@ -86,7 +89,7 @@ export function addPlacementRoute(
       onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
       send(sent);
     };
-    routerDriver.ask(earlier.app, options, done, earlier);
+    routerDriver.resolveWithCallback(earlier.app, options, done, earlier);
   };
   // The direct route returns a response, a function that sends one later, or undefined to use the normal route.
   return (url) => {
@@ -98,8 +101,8 @@ export function addPlacementRoute(
       byUrl.delete(url);
       return undefined;
     }
-    routerDriver.count("found");
-    return { status: PLACEMENT_STATUS.found, ...entry.text.at(ages) };
+    routerDriver.recordLookupResult("found");
+    return { status: PLACEMENT_STATUS.found, ...entry.text.renderWithAges(ages) };
   };
 }
 

@@ -6,7 +6,7 @@
  * - If an agent of `iad` asks, it also gets the "roll call": the agents of `iad` that have recently contacted this
  *   router, and so are still running.
  */
-import { leaseOf, serve } from "@patina/api";
+import { admittedRequestOf, serve } from "@patina/api";
 import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -29,16 +29,16 @@ export function addRegionListRoute(routes: Hono, parts: RegionListParts): void {
   // Record the sender of each heartbeat, whose URL comes first in the heartbeat's list of agents.
   memoryIndex.followRegions((region) => {
     const senderUrl = memoryIndex.regions.get(region)?.apis[0];
-    publishers.note(region, senderUrl, systemNow().monotonicMs, reachesMostRouters(daemon));
+    publishers.recordHeartbeat(region, senderUrl, systemNow().monotonicMs, reachesMostRouters(daemon));
   });
 
   serve(routes, API.listRegions, (c) => {
-    const { isGuest: isFromOtherCluster, cluster, node } = leaseOf(c).caller;
+    const { isGuest: isFromOtherCluster, cluster, node } = admittedRequestOf(c).caller;
     const now = systemNow();
     const regions = [...memoryIndex.regions.values()].map((heartbeat) => {
       const { region } = heartbeat;
       const freshness = gradeOf(heartbeat, now, routerDriver.config);
-      const connection = routerDriver.healthOf(region);
+      const connection = routerDriver.connectionHealthOf(region);
       const competition = publishers.of(region);
       return { ...heartbeat, ...freshness, ...connection, ...competition, trusted: trusted.regions.includes(region) };
     });

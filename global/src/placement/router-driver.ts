@@ -52,20 +52,25 @@ export class RouterDriver {
 
   /** Resolves an app by asking its regions. The promise may reject with `too-many`. */
   async resolve(app: string, options: ResolveOptions): Promise<Placement> {
-    return new Promise((resolve) => this.ask(app, options, resolve));
+    return new Promise((resolve) => this.resolveWithCallback(app, options, resolve));
   }
 
   /** The callback form of `resolve`. If the result equals an `earlier` result, `done` receives that same object. */
-  ask(app: string, options: ResolveOptions, done: (placement: Placement) => void, earlier?: Placement): void {
+  resolveWithCallback(
+    app: string,
+    options: ResolveOptions,
+    done: (placement: Placement) => void,
+    earlier?: Placement,
+  ): void {
     const report = ({ placement, corrections }: Resolved): void => {
       for (const correction of corrections) this.#reportWrongRow(correction);
-      this.count(placement.result);
+      this.recordLookupResult(placement.result);
       done(placement);
     };
     this.router.resolver.resolve(app, options, report, earlier);
   }
 
-  count(result: Placement["result"]): void {
+  recordLookupResult(result: Placement["result"]): void {
     this.#options.metrics.onResolved(result);
   }
 
@@ -73,7 +78,7 @@ export class RouterDriver {
    * The state of the connection to a region. As in a circuit breaker, `open` means that none of its agents is
    * responding.
    */
-  healthOf(region: string): { readonly rttMs: number | null; readonly circuit: "open" | "closed" } {
+  connectionHealthOf(region: string): { readonly rttMs: number | null; readonly circuit: "open" | "closed" } {
     const link = this.router.links.find(region);
     return { rttMs: link?.rttMs ?? null, circuit: link?.failure === undefined ? "closed" : "open" };
   }

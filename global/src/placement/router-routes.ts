@@ -11,12 +11,12 @@ import type { Hono } from "hono";
 import { explainApp } from "./explain.js";
 import { addPlacementRoute } from "./placement-route.js";
 import { addRegionListRoute, type RegionListParts } from "./region-list-route.js";
-import type { Reloads } from "../index/reloads.js";
+import type { IndexLoader } from "../index/reloads.js";
 import { addAppList } from "../index/app-list.js";
 
 export interface RouterParts extends RegionListParts {
   /** Knows whether the router has finished loading its index into memory. */
-  readonly reloads: Pick<Reloads, "assertLoaded">;
+  readonly reloads: Pick<IndexLoader, "assertLoaded">;
 }
 
 /** Adds the routes, and returns the fast path that serves common lookups without the HTTP framework. */
@@ -34,7 +34,7 @@ export function addRouterRoutes(routes: Hono, parts: RouterParts): DirectRoute {
   addAppList(routes, regionsByApp);
 
   const { view: cachedApps } = routerDriver.router;
-  const countInMetrics = (result: Placement["result"]): void => routerDriver.count(result);
+  const countInMetrics = (result: Placement["result"]): void => routerDriver.recordLookupResult(result);
   const tryServeEndpoints = addEndpointsRoute(routes, {
     view: cachedApps,
     rules: routerDriver.config.endpointRules,

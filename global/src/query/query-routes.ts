@@ -15,7 +15,7 @@ import { systemNow } from "@patina/system";
 import type { Router } from "@patina/view";
 import type { Context, Hono } from "hono";
 import { stream } from "hono/streaming";
-import { scatter, type Target } from "./scatter.js";
+import { fanOutQuery, type Target } from "./scatter.js";
 
 export interface QueryParts {
   /** The router's in-memory index, which lists the regions. */
@@ -62,8 +62,8 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
         await out.write(`${JSON.stringify(event)}\n`);
       };
       try {
-        // `scatter` queries the regions in parallel. It returns an `error` only if the SQL has failed in all of them.
-        const { error, answered, missing } = await scatter({
+        // `fanOutQuery` queries the regions in parallel. It returns an `error` only if the SQL has failed in all of them.
+        const { error, answered, missing } = await fanOutQuery({
           targets,
           statement,
           deadlineMs,
@@ -82,7 +82,7 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
 
 /** Returns the regions that a scope selects. Throws `bad-request`, `region-unknown` or `app-absent`. */
 function targetsOf({ rib, router }: QueryParts, scope: string): Target[] {
-  const toTarget = (region: string): Target => ({ region, link: router.links.to(region) });
+  const toTarget = (region: string): Target => ({ region, link: router.links.getOrOpen(region) });
   if (scope === "all") return [...rib.regions.keys()].sort().slice(0, REGIONS_MAX).map(toTarget);
   const [, kind, name] = /^(region|app):(.+)$/.exec(scope) ?? [];
   if (kind === "region" && name !== undefined) {

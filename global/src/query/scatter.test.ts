@@ -2,7 +2,7 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { scatter } from "./scatter.js";
+import { fanOutQuery } from "./scatter.js";
 
 const servers: Server[] = [];
 afterEach(() => {
@@ -22,8 +22,8 @@ async function ask(...apis: readonly string[]): Promise<{ rows: unknown[]; missi
   const rows: unknown[] = [];
   const write = async (event: unknown): Promise<void> => void rows.push(event);
   const options = { statement: "SELECT 1", deadlineMs: 5000, signal: new AbortController().signal };
-  const { missing } = await scatter({
-    targets: [{ region: "iad", link: { agents: () => [...apis], ask: () => undefined } }],
+  const { missing } = await fanOutQuery({
+    targets: [{ region: "iad", link: { agents: () => [...apis], fetchOrPing: () => undefined } }],
     write,
     ...options,
   });

@@ -39,7 +39,7 @@ export interface Gathered {
 /** Errors that depend on the agent, so that another one may succeed. */
 const AGENT_SPECIFIC_ERRORS: ReadonlySet<string> = new Set(["agent-unreachable", "too-many", "not-ready"]);
 
-export async function scatter(options: ScatterOptions): Promise<Gathered> {
+export async function fanOutQuery(options: ScatterOptions): Promise<Gathered> {
   const { targets, deadlineMs } = options;
   const signal = AbortSignal.any([options.signal, deadlineSignal(deadlineMs)]);
   const merger = new RowMerger(options.write);

@@ -17,7 +17,7 @@ const CONTACT_LINES = {
  * Logs each change of a region's state. A short loss raises no health warning but diverts traffic for over a minute, so
  * operators need the log to explain it.
  */
-export function logContacts(log: Daemon["log"], links: RegionLinks): void {
+export function logReachabilityChanges(log: Daemon["log"], links: RegionLinks): void {
   links.onRegion((region, link) => {
     // `contact` is `lost` or `returning`, and undefined while the region is live.
     let lastContact = link?.contact;

@@ -34,7 +34,7 @@ export class RepairRequests {
     this.#log = log;
   }
 
-  tell(wrongRow: WrongRow): void {
+  reportWrongRow(wrongRow: WrongRow): void {
     const ofRegion = this.#waiting.get(wrongRow.region) ?? new Map<string, WrongRow>();
     if (ofRegion.size < PER_REGION_MAX) ofRegion.set(wrongRow.app ?? "", wrongRow);
     this.#waiting.set(wrongRow.region, ofRegion);

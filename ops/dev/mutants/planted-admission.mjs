@@ -5,7 +5,7 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: a new host inherits stamps from the future",
     file: "packages/backup/src/restoring/admission.ts",
-    from: "isAhead(newestTimestamp, latestStampMs(admission, takenAtMs))",
+    from: "isFutureTimestamp(newestTimestamp, latestStampMs(admission, takenAtMs))",
     to: "false",
     test: RULES,
   },
@@ -131,7 +131,7 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: stamps from the future are no finding",
     file: "packages/backup/src/future-stamps.ts",
-    from: "!isAhead(database.highWater(), nowMs)",
+    from: "!isFutureTimestamp(database.highWater(), nowMs)",
     to: "true",
     test: RULES,
   },

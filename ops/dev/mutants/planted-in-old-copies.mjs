@@ -105,7 +105,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: an outdated peer brings deleted rows back",
     file: "packages/replication/src/replica/piece-writer.ts",
-    from: "hasPeerMissedDeletions ? deletions.settled() : new Map()",
+    from: "hasPeerMissedDeletions ? deletions.versionsHeldAtPurge() : new Map()",
     to: "new Map()",
     test: "packages/replication/src/replica/merge.test.ts",
   },

@@ -49,8 +49,8 @@ export const PLANTED_MEMBERSHIP = [
   {
     name: "membership: dead members are never called",
     file: `${MEMBERSHIP}/periodic-tasks.ts`,
-    from: '    outbox.arm("reconnect", config.reconnectIntervalMs, now);\n    outbox.arm("reap"',
-    to: '    outbox.arm("reap"',
+    from: '    outbox.scheduleTask("reconnect", config.reconnectIntervalMs, now);\n    outbox.scheduleTask("reap"',
+    to: '    outbox.scheduleTask("reap"',
     test: `${MEMBERSHIP}/network.test.ts`,
   },
   {

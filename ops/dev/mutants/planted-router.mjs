@@ -148,8 +148,8 @@ export const PLANTED_ROUTER = [
   {
     name: "a silent region without a route is taken for one that has nothing",
     file: `${ROUTER}/plan.ts`,
-    from: 'grade !== "fresh" || isPartial(view, region) ||',
-    to: "isPartial(view, region) ||",
+    from: 'grade !== "fresh" || isMapMissingAppsOf(view, region) ||',
+    to: "isMapMissingAppsOf(view, region) ||",
     test: RESOLVE,
   },
   {

@@ -24,7 +24,7 @@ export const PLANTED_TIERS = [
   {
     name: "an app forgets its latest stamp with a row that a peer renames",
     file: `${STORE}/apply/store-incoming-row.ts`,
-    from: "table.noteAppLeft(lastKnownApp, app, clock.hlc);",
+    from: "table.recordIfRowLeftApp(lastKnownApp, app, clock.hlc);",
     to: "",
     test: `${STORE}/rows/app-high.test.ts`,
   },
@@ -129,8 +129,8 @@ export const PLANTED_TIERS = [
   {
     name: "a region whose rows are not all there yet is taken for one that has nothing else",
     file: `${ROUTER}/plan.ts`,
-    from: "fib.appsIn(region) < (regions.get(region)?.apps ?? 0)",
-    to: "fib.appsIn(region) < 0 * (regions.get(region)?.apps ?? 0)",
+    from: "fib.appCountIn(region) < (regions.get(region)?.apps ?? 0)",
+    to: "fib.appCountIn(region) < 0 * (regions.get(region)?.apps ?? 0)",
     test: FLEETS,
   },
 ];

@@ -40,8 +40,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: an agent that is cut off keeps the followed apps",
     file: `${VIEW}/link/peers.ts`,
-    from: "peer.flaws < primary.flaws &&",
-    to: "peer.flaws < 0 &&",
+    from: "peer.problemScore < primary.problemScore &&",
+    to: "peer.problemScore < 0 &&",
     test: LINK,
   },
   {
@@ -96,7 +96,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a dropped app is still sent",
     file: `${VIEW}/link/mirror.ts`,
-    from: "    this.#options.tellAll({ drop: app });\n",
+    from: "    this.#options.sendToBothPrimaries({ drop: app });\n",
     to: "",
     test: LINK,
   },
@@ -138,7 +138,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a worker drops its last known apps when nobody asks",
     file: `${VIEW}/entries.ts`,
-    from: " && !source.isLastKnown(entry.app)",
+    from: " && !source.isIrreplaceable(entry.app)",
     to: "",
     test: VIEWS,
   },
@@ -146,7 +146,7 @@ export const PLANTED_VIEW = [
     name: "view: a worker without routers calls an app absent",
     file: `${VIEW}/worker/other-regions.ts`,
     from: "return { regions, missing, expiresAtMs, expectsNoOtherRegion: routerKnewAllRegions(appState) };",
-    to: "return { regions, missing: appState.missing, isWhole: routerKnewAllRegions(appState), expiresAtMs, liveAge: fleetAgeOf(mirror, entry) };",
+    to: "return { regions, missing: appState.missing, isWhole: routerKnewAllRegions(appState), expiresAtMs, liveAge: fleetAgeFunction(mirror, entry) };",
     test: VIEWS,
   },
   {
@@ -194,7 +194,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a refusal is kept",
     file: `${VIEW}/link/link.ts`,
-    from: "    this.mirror.retry(nowMs);\n",
+    from: "    this.mirror.retryFailedApps(nowMs);\n",
     to: "",
     test: SHARES,
   },

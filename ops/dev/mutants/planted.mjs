@@ -97,8 +97,8 @@ export const PLANTED = [
   {
     name: "a quarantined change is not held",
     file: `${STORE}/apply/remote-applier.ts`,
-    from: "origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);",
-    to: "if (refusal === undefined) origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);",
+    from: "origins.markHeld(change.origin, Ranges.of(change.version, change.version), change.hlc, db);",
+    to: "if (refusal === undefined) origins.markHeld(change.origin, Ranges.of(change.version, change.version), change.hlc, db);",
     test: `${STORE}/check/decoders.test.ts`,
   },
   {
@@ -111,7 +111,7 @@ export const PLANTED = [
   {
     name: "the clock starts from nothing after a restart",
     file: `${STORE}/load-context.ts`,
-    from: "new HlcClock(origins.highWater())",
+    from: "new HlcClock(origins.latestTimestamp())",
     to: "new HlcClock()",
     test: FLEET,
   },
@@ -188,8 +188,8 @@ export const PLANTED = [
   {
     name: "a local write loses the values of unknown columns",
     file: `${STORE}/write/write-row.ts`,
-    from: "tableRows.clearUnknown(keyBytes, valuesToKeep);",
-    to: "tableRows.clearUnknown(keyBytes);",
+    from: "tableRows.resetUnknownData(keyBytes, valuesToKeep);",
+    to: "tableRows.resetUnknownData(keyBytes);",
     test: SCHEMAS,
   },
   {

@@ -19,7 +19,7 @@ export function isUntrusted(thrown: unknown): boolean {
  * Wraps a local error, such as an unreadable credential, so that the client library does not try another agent.
  * `appErrorOf` unwraps it again.
  */
-export function ownError(cause: unknown): PatinaError {
+export function wrapLocalError(cause: unknown): PatinaError {
   return new PatinaError(LOCAL_ERROR_CODE, messageOf(cause), { status: 400, cause });
 }
 

@@ -6,7 +6,7 @@
  * which is normally the same, but can be a tunnel such as `https://localhost:9000`, or a socket (`unix:/PATH`).
  */
 import { OPERATION_HEADER } from "@patina/contract";
-import { ownError } from "./client-errors.js";
+import { wrapLocalError } from "./client-errors.js";
 import { currentIdentity, currentOperation } from "./client-identity.js";
 import { send } from "./client-request.js";
 import { reachableUrlOf } from "./client-url-overrides.js";
@@ -73,9 +73,9 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
   return async (url, init) => {
     const { method = "GET" } = init;
     const body = init.body as Uint8Array | undefined;
-    // Reading the credential can fail. `ownError` marks the error as local, so the client tries no other agent.
+    // Reading the credential can fail. `wrapLocalError` marks the error as local, so the client tries no other agent.
     const { pool, targetUrl, authorization, socketPath } = await chooseTargetAndCredential(url, method, body).catch(
-      (thrown: unknown) => Promise.reject(ownError(thrown)),
+      (thrown: unknown) => Promise.reject(wrapLocalError(thrown)),
     );
     // All writes of one command carry the same operation label, so that the agent can record them as a single event.
     const operation = method === "GET" ? undefined : currentOperation();

@@ -187,9 +187,9 @@ test("a missing route is told from an unknown worker by the error's code", async
     await clientOf(problem(404, "member-unknown")),
   ];
   const path = { name: "nosuch" };
-  expect(await lacking.callIfThere(API.getWorker, { path })).toBeUndefined();
+  expect(await lacking.callIfRouteExists(API.getWorker, { path })).toBeUndefined();
   await expect(lacking.call(API.getWorker, { path })).rejects.toThrow("runs an older release");
-  await expect(knowing.callIfThere(API.getWorker, { path })).rejects.toMatchObject({ code: "member-unknown" });
+  await expect(knowing.callIfRouteExists(API.getWorker, { path })).rejects.toMatchObject({ code: "member-unknown" });
 });
 
 test.each(["", ".", ".."])("the name %j is refused, since a URL would drop it", async (name) => {

@@ -38,7 +38,7 @@ import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./
 import { identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
-export { assertShallow } from "./bodies/json-limits.js";
+export { assertJsonWithinLimits } from "./bodies/json-limits.js";
 export { isUntrusted } from "./client-errors.js";
 export { dropOpeningConnections } from "./client-connections.js";
 export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
@@ -130,7 +130,7 @@ export class PatinaClient {
    * Like `call`, but returns undefined if the agent lacks the route, as a router lacks the routes of workers. Other
    * 404s are thrown.
    */
-  async callIfThere<R extends Route>(route: R, ...[options]: OptionsArgument<R>): Promise<Answer<R> | undefined> {
+  async callIfRouteExists<R extends Route>(route: R, ...[options]: OptionsArgument<R>): Promise<Answer<R> | undefined> {
     return (await this.#callRoute(route, options, "return-undefined")) as Answer<R> | undefined;
   }
 

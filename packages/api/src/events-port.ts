@@ -4,10 +4,10 @@
  * daemon's `EventRecord` implements the interface.
  */
 import type { Answer, Api } from "@patina/contract";
-import type { Lease } from "./access/lease.js";
+import type { AdmittedRequest } from "./access/lease.js";
 
 /** Who requested an action. A caller without a name is recorded as anonymous. */
-export interface Actor extends Pick<Lease, "from" | "operation"> {
+export interface Actor extends Pick<AdmittedRequest, "from" | "operation"> {
   readonly caller?: { readonly name: string | undefined };
 }
 
@@ -32,7 +32,7 @@ export interface EventsPort {
    * Records the start of an event, runs `work`, and records the outcome. The work runs even if the event cannot be
    * written.
    */
-  during<T>(
+  runAndRecord<T>(
     actor: Actor,
     action: RecordedAction,
     work: () => Promise<T> | T,
@@ -44,10 +44,10 @@ export interface EventsPort {
    */
   report(actor: Actor, action: RecordedAction, end: ActionOutcome | undefined): Promise<string>;
   /** Records a finished action, for routes that know only afterwards what they have done. Never throws. */
-  done(actor: Actor, action: RecordedAction, detail?: string): Promise<void>;
+  recordDone(actor: Actor, action: RecordedAction, detail?: string): Promise<void>;
   /**
    * Records an action on a number of rows. A caller's similar requests within a minute are added up in one event, even
    * if they name no operation. Never throws.
    */
-  count(actor: Actor, action: RecordedAction, rows: number): Promise<void>;
+  recordRowCount(actor: Actor, action: RecordedAction, rows: number): Promise<void>;
 }

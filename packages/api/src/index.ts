@@ -9,8 +9,8 @@ export type { ApiRequest, RequestedAccess } from "./access/api-request.js";
 export { ACCESS_MODES, Guard } from "./access/guard.js";
 export type { UsedCredential } from "./access/credential-rules.js";
 export { hashOf, idInToken, newTokenText } from "./access/token-text.js";
-export type { RequestHandle, Lease } from "./access/lease.js";
-export { assertOwnApp, leaseOf } from "./access/middleware.js";
+export type { RequestHandle, AdmittedRequest } from "./access/lease.js";
+export { assertMayAccessApp, admittedRequestOf } from "./access/middleware.js";
 export {
   countsAsUse,
   type ExpiringCredential,
@@ -23,14 +23,14 @@ export {
 export {
   checkToken,
   type Extension,
-  needsGrant,
+  needsOperatorSignature,
   type StoredToken,
-  termOf,
+  expiryAfterExtension,
   type TokenOrigin,
   type TokenRules,
 } from "./access/token-check.js";
 export { apiRequestOf, quickRequestOf } from "./access/node-request.js";
-export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
+export { originOrHostProblem, isSafeName, nameIn } from "./access/origin.js";
 export { type Caller, type Level, LEVELS, mayCall, scopeText } from "./rights.js";
 export type {
   AccessPort,

@@ -21,11 +21,11 @@ import type {
 } from "@patina/base";
 import type { Answer, Api, Body, GivenAnswer } from "@patina/contract";
 import type { Member } from "@patina/membership";
-import type { Lease } from "./access/lease.js";
+import type { AdmittedRequest } from "./access/lease.js";
 import type { Actor, EventsPort } from "./events-port.js";
 
 /** The caller on whose behalf SQL runs. It decides the limits that apply, and the name in the event log. */
-export type Requester = Omit<Lease, "caller"> & Actor;
+export type Requester = Omit<AdmittedRequest, "caller"> & Actor;
 
 export interface QueryRows {
   readonly columns: readonly string[];
@@ -75,7 +75,7 @@ export interface AgentPort {
    */
   enlisted(): readonly { readonly nodeId: NodeId; readonly worker: string | null }[];
   /** Returns the write that evicts a node, or undefined if the node is not on the roster. */
-  eviction(node: NodeId): RowWrite | undefined;
+  planEviction(node: NodeId): RowWrite | undefined;
   readiness(): Readiness;
   /** Metrics in Prometheus' text format. */
   metrics(): Promise<string>;
@@ -239,7 +239,7 @@ export interface CheckpointsPort {
   /** For how long changes have waited for a checkpoint. */
   waitingMs(): number;
   /** Counts, for each table, this agent's rows that are missing or different in the checkpoint. */
-  beyond(id: string): Promise<Readonly<Record<string, number>>>;
+  countRowsChangedSince(id: string): Promise<Readonly<Record<string, number>>>;
 }
 
 /** Ownership of rows in tables with an owner column. */

@@ -28,7 +28,7 @@ export async function announceVerified(
 }
 
 async function write(driver: RunningAgent, database: ReplicatedDatabase, noted: CheckpointNote): Promise<void> {
-  const row = database.checkpoints.note(noted);
+  const row = database.checkpoints.buildWrite(noted);
   const outcome = await driver.write({ kind: "rows", rows: [row] });
   if (!outcome.ok) throw outcome.error;
 }

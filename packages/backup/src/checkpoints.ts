@@ -83,7 +83,7 @@ export class Checkpoints implements CheckpointsPort {
   }
 
   /** Counts, for each table, the rows that have changed since this checkpoint. */
-  async beyond(id: string): Promise<Readonly<Record<string, number>>> {
+  async countRowsChangedSince(id: string): Promise<Readonly<Record<string, number>>> {
     const { objects, cluster, deltas } = this.#configured();
     return deltas.countBeyond((await readManifest(objects, cluster, id)).holdings);
   }

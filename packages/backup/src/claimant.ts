@@ -4,7 +4,7 @@
  * result is called a claimant.
  */
 import type { Claimant } from "@patina/checkpoint";
-import { authorityOf, type Credentials, fingerprintsOf } from "@patina/security";
+import { issuingCaFingerprint, type Credentials, fingerprintsOf } from "@patina/security";
 
 /**
  * All fleets without TLS share this identity. They have no CA to tell them apart, and their node ids change with each
@@ -12,11 +12,11 @@ import { authorityOf, type Credentials, fingerprintsOf } from "@patina/security"
  */
 export const PLAINTEXT: Claimant = { authorities: ["plaintext"], nodes: [] };
 
-export function claimantOf(credentials: Credentials | undefined): Claimant {
+export function ownershipEvidenceOf(credentials: Credentials | undefined): Claimant {
   if (credentials === undefined) return PLAINTEXT;
   return {
     authorities: fingerprintsOf(credentials.ca),
-    issuer: authorityOf(credentials),
+    issuer: issuingCaFingerprint(credentials),
     nodes: [credentials.self.node],
   };
 }

@@ -6,14 +6,14 @@
 import { hlcToMs } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { ReplicatedDatabase } from "@patina/database";
-import { isAhead } from "./restoring/admission.js";
+import { isFutureTimestamp } from "./restoring/admission.js";
 
 export function futureStampsFault(
   database: Pick<ReplicatedDatabase, "cluster" | "highWater">,
   nowMs: number,
 ): string | undefined {
   // `highWater` is the latest timestamp in the database.
-  if (!isAhead(database.highWater(), nowMs)) return undefined;
+  if (!isFutureTimestamp(database.highWater(), nowMs)) return undefined;
   const { name } = database.cluster;
   const where = name === GLOBAL_CLUSTER ? "--global" : `--region ${name}`;
   const until = new Date(hlcToMs(database.highWater())).toISOString();

@@ -18,11 +18,11 @@ export { removeLeftovers } from "./drill/drill-runner.js";
 export { restoreIfNecessary, startCheckpoints } from "./open.js";
 export { futureStampsFault } from "./future-stamps.js";
 export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.js";
-export { claimantOf, PLAINTEXT } from "./claimant.js";
+export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
-export { beginFrom } from "./restoring/prepare-data-dir.js";
+export { rebuildDataDir } from "./restoring/prepare-data-dir.js";
 export { prepareDataDir } from "./restoring/restore-at-start.js";
-export { restoreAside } from "./restoring/restore-aside.js";
+export { withTemporaryRestore } from "./restoring/restore-aside.js";
 export { verifyByRestore } from "./restoring/verify-by-restore.js";
 export { aliveIn, CheckpointService } from "./service.js";
 export { factsOfCheckpoint } from "./taking/facts.js";
@@ -37,12 +37,20 @@ export { keyFileNameIn, type StoreLocation, storeLocationOf } from "./store/stor
 export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
 export { checkForOldDisk } from "./lost-writes/old-disk-check.js";
 export { isAnyRunning } from "./restoring/running-seeds.js";
-export { isAhead, type RevokedHost, revokedHostsIn, revokedSince } from "./restoring/admission.js";
-export { floorOf } from "./restoring/adopt-chain.js";
+export { isFutureTimestamp, type RevokedHost, revokedHostsIn, revocationTimesByNode } from "./restoring/admission.js";
+export { timestampFloorOf } from "./restoring/adopt-chain.js";
 export { tipOf } from "./restoring/guarded-search.js";
 export { quarantineName } from "./restoring/prepare-data-dir.js";
 export { remedyForLoss } from "./restoring/refused-loss.js";
 export { type RestoreState, withRestoredState } from "./restoring/restored-state.js";
 export { keyOfGeneration } from "./restoring/restore-event.js";
-export { ACTIONS, type Bounds, decide, endOfMs, type LeftBecause, type Present, type Rules } from "./rewrite/decide.js";
+export {
+  ACTIONS,
+  type Bounds,
+  decideRowRewrite,
+  endOfMs,
+  type LeftBecause,
+  type Present,
+  type Rules,
+} from "./rewrite/decide.js";
 export { S3_LIMITS } from "./store/open-store.js";

@@ -10,7 +10,7 @@ import type { Credentials } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import { claimantOf } from "./claimant.js";
+import { ownershipEvidenceOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { RecoveryConfig } from "./config.js";
 import type { StartOptions } from "./restoring/start-options.js";
@@ -52,7 +52,7 @@ export async function restoreIfNecessary(
   const generation = await prepareOrWait({
     objects: store === undefined ? undefined : await openStore({ store, keyFile }, AGENT_TOLERANCE),
     cluster: config.cluster.name,
-    claimant: claimantOf(credentials), // Identifies the fleet, so that the agent does not use another fleet's store.
+    claimant: ownershipEvidenceOf(credentials), // Identifies the fleet, so that the agent does not use another fleet's store.
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     ...startOptions,
@@ -118,7 +118,7 @@ export function startCheckpoints(
     objects,
     // Opens the same store again, as a new host would, with only a few retries for each request.
     openAfresh: async () => openStore(location, { patience: "short", ...AGENT_TOLERANCE }),
-    claimant: () => claimantOf(watch?.credentials),
+    claimant: () => ownershipEvidenceOf(watch?.credentials),
     location,
     retention: retention === "none" ? undefined : retention,
     schedule: schedule === "off" ? undefined : schedule,
@@ -127,6 +127,6 @@ export function startCheckpoints(
     nodeId,
   });
   // The certificates identify the fleet, so after each renewal, check again that the store belongs to this fleet.
-  watch?.follow(() => service.ownership.check());
+  watch?.follow(() => service.ownership.checkInBackground());
   return service;
 }

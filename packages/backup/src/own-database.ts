@@ -10,7 +10,7 @@ import { type Credentials, fingerprintsOf } from "@patina/security";
 import { type FleetRecord, readFleetRecord, writeFleetRecord } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
 import type { RecoveryConfig } from "./config.js";
-import { answerWithin } from "./restoring/store-wait.js";
+import { withStoreTimeout } from "./restoring/store-wait.js";
 
 /** The timeout for asking the store. An agent that has data must be able to start while the store is down. */
 const ANSWER_WITHIN_MS = 3000;
@@ -31,7 +31,7 @@ export async function refuseForeignDatabase(
   let isOwnFleet = recorded.node === ownIdentity.node;
   if (objects !== undefined) {
     const asking = isKnownTo(objects, cluster.name, recorded, ownIdentity);
-    const storeVerdict = await answerWithin(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
+    const storeVerdict = await withStoreTimeout(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
     if (storeVerdict !== undefined) isOwnFleet = storeVerdict;
   }
   if (isOwnFleet) return;

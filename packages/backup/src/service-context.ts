@@ -33,7 +33,7 @@ export function createContext(options: CheckpointServiceOptions, livePeers: () =
   const onFleetRecordFailed = (err: unknown): void =>
     log.debug({ err }, "cannot read or write the fleet's records in the checkpoint store");
   const ownership = new StoreOwnership({ ...options, cluster: database.cluster.name, onFailed: onFleetRecordFailed });
-  const objects = guardWrites(options.objects, async () => ownership.permit());
+  const objects = guardWrites(options.objects, async () => ownership.assertMayWrite());
   const notes = (): readonly CheckpointNote[] => database.checkpoints.list();
   const membership = { objects, cluster: database.cluster, self: nodeId, others: livePeers, notes };
   const clock = new StoreClock(objects, () => systemNow().wallMs);

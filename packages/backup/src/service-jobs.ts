@@ -35,7 +35,7 @@ export class BackupJobs {
   }
 
   async takeAndAnnounceBase(): Promise<Manifest> {
-    const manifest = await this.writer.base();
+    const manifest = await this.writer.takeBase();
     await this.announceTaken(manifest);
     return manifest;
   }
@@ -48,7 +48,7 @@ export class BackupJobs {
 
   async runAndAnnounceDrill(id: string): Promise<Proof> {
     const { driver, database, log } = this.#context.options;
-    await this.#context.ownership.permit(); // Throws if the object store belongs to another fleet.
+    await this.#context.ownership.assertMayWrite(); // Throws if the object store belongs to another fleet.
     const proof = await this.#drillRunner.run(id);
     this.#context.status.onDrilled(proof);
     await announceVerified(driver, database, proof);
@@ -77,9 +77,9 @@ export class BackupJobs {
       takeBase: async (request) => {
         // The child process writes without checking that the store belongs to this fleet, so check before starting the
         // process. "afresh" bypasses the cached result of earlier checks.
-        await this.#context.ownership.permit("afresh");
+        await this.#context.ownership.assertMayWrite("afresh");
         const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
-        return this.#context.status.watchBase(checkpointId);
+        return this.#context.status.trackBaseFailure(checkpointId);
       },
       // If this agent's disk came from an old snapshot, the backup has writes that the agent lacks. The watch looks for
       // them in the newest checkpoints, so it must finish before this agent adds a newer checkpoint without them.

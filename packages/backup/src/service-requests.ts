@@ -17,12 +17,12 @@ export function createUpkeep(context: BackupContext, jobs: BackupJobs, mayUseSto
     openAfresh, // Opens the store without the cached key, to test that a new host could open the store too.
     damageAtStart, // Set if a damaged backup made this agent copy its data from a member.
     revoked: () => revokedNodesIn(database),
-    isEntitled: mayUseStore, // False if this host was revoked, its CA was replaced, or the store is another fleet's.
+    mayUseStore, // False if this host was revoked, its CA was replaced, or the store is another fleet's.
     takeBase: async () => jobs.takeAndAnnounceBase(),
     drill: async (id) => jobs.runAndAnnounceDrill(id),
     onFailed: (work, err) => reportFailure(context, work, err),
     // `Upkeep` calls this when it has found missing or damaged metadata records in the store.
-    onRecords: (repairs) =>
+    onMissingOrDamagedRecords: (repairs) =>
       log.warn(repairs, "records in the checkpoint store were missing or are damaged; copies replace them"),
   });
 }

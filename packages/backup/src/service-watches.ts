@@ -48,7 +48,7 @@ export function createLostWritesWatch(context: BackupContext, mayUseStore: () =>
     takesTurns: options.schedule !== undefined,
     // Until the agent has caught up with the other members, they may still supply the missing writes.
     hasSynced: () => options.driver.agent.hasSynced,
-    isEntitled: mayUseStore, // False if this host was revoked, or the store belongs to another fleet.
+    mayUseStore, // False if this host was revoked, or the store belongs to another fleet.
     onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
   });
 }
@@ -63,7 +63,7 @@ export function createGenerationWatch({ options, membership, ownership }: Backup
     ...options,
     cluster: database.cluster,
     others: () => membership.others().length,
-    checkOwnership: async () => ownership.ask(), // Asks the store whether it belongs to this fleet.
+    checkOwnership: async () => ownership.checkAndRecordCas(), // Asks the store whether it belongs to this fleet.
     onSuperseded: onFatal,
     onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
   });

@@ -4,10 +4,17 @@
  * hosts, the watch writes a notice to the store for each revoked host.
  */
 import { AppError } from "@patina/base";
-import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices, readSpare } from "@patina/checkpoint";
+import {
+  authoritiesOf,
+  type Claimant,
+  hasRevocationNotice,
+  type ObjectStore,
+  postRevocationNotices,
+  readSpare,
+} from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase, TOKENS } from "@patina/database";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
-import { revokedHostsIn, revokedSince } from "./restoring/admission.js";
+import { revokedHostsIn, revocationTimesByNode } from "./restoring/admission.js";
 
 export interface ShutOutWatchOptions {
   readonly objects: ObjectStore;
@@ -27,7 +34,7 @@ const TICK_SECONDS = 5;
 const ASK_EVERY_TICKS = { alone: 6, amongMembers: 720 } as const;
 
 export function revokedNodesIn(database: Pick<ReplicatedDatabase, "cluster" | "read">): string[] {
-  return [...revokedSince(revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name)).keys()];
+  return [...revocationTimesByNode(revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name)).keys()];
 }
 
 export class ShutOutWatch {
@@ -74,7 +81,7 @@ export class ShutOutWatch {
     const { issuer = "" } = claimant();
     // The store's backup copy of its records, in case the originals are lost.
     const spare = await readSpare(objects, database.cluster.name);
-    if (await hasNotice(objects, database.cluster.name, nodeId, spare))
+    if (await hasRevocationNotice(objects, database.cluster.name, nodeId, spare))
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
     const { ended: replacedAtMsByCa } = await authoritiesOf(objects, database.cluster.name, spare);
     const caReplacedAtMs = replacedAtMsByCa.get(issuer);
@@ -91,8 +98,8 @@ export class ShutOutWatch {
     const revokedNodes = revokedNodesIn(database);
     if (revokedNodes.length > this.#knownRevokedCount) {
       // A revoked host must not write notices, and this host may have been revoked since it last asked.
-      const isSelfRevoked = await hasNotice(objects, cluster, nodeId);
-      if (!isSelfRevoked) await postNotices(objects, cluster, revokedNodes);
+      const isSelfRevoked = await hasRevocationNotice(objects, cluster, nodeId);
+      if (!isSelfRevoked) await postRevocationNotices(objects, cluster, revokedNodes);
     }
     this.#checkedTokensDigest = digest;
     this.#knownRevokedCount = revokedNodes.length;

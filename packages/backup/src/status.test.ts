@@ -121,13 +121,13 @@ test.each([
   await cluster.behind();
   const details = { object: "iad/a" };
   cluster.standing.onFailed("take", new AppError("object-store", `cannot write iad/a in URL: ${cause}`, { details }));
-  expect(cluster.standing.refusal).toBe(`the last checkpoint failed: cannot use URL: ${quoted}`);
+  expect(cluster.standing.failedAttemptWarning).toBe(`the last checkpoint failed: cannot use URL: ${quoted}`);
 });
 
 test("a base that has failed is a fault after 15 minutes, although deltas go on, until any member takes one", async () => {
   const cluster = new Cluster("b");
   const fail = async (): Promise<unknown> =>
-    cluster.standing.watchBase(Promise.reject(new AppError("store-failed", "rows do not add up"))).catch(String);
+    cluster.standing.trackBaseFailure(Promise.reject(new AppError("store-failed", "rows do not add up"))).catch(String);
   await fail();
   cluster.nowMs += 14 * 60_000;
   await fail();

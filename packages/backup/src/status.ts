@@ -85,7 +85,7 @@ export class CheckpointStatus {
   }
 
   /** Awaits a base (full checkpoint) that is being taken, and records a failure. The result or error is passed on. */
-  async watchBase<T>(taking: Promise<T>): Promise<T> {
+  async trackBaseFailure<T>(taking: Promise<T>): Promise<T> {
     try {
       return await taking;
     } catch (thrown) {
@@ -110,7 +110,7 @@ export class CheckpointStatus {
    * An early warning after a failed attempt, so that an operator need not wait a minute for `fault`. It clears when any
    * member takes a checkpoint.
    */
-  get refusal(): string | undefined {
+  get failedAttemptWarning(): string | undefined {
     const reason = this.#failureIfBehindBy(REFUSED_SECONDS_MAX);
     return reason === undefined ? undefined : `the last checkpoint failed: ${reason}`;
   }

@@ -1,9 +1,15 @@
 /**
  * Keeps an agent from writing to an object store that belongs to another fleet, for example because of a wrong URL. A
- * store identifies its fleet by the cluster's CAs, and `permit` checks them before each write. When the agent starts to
+ * store identifies its fleet by the cluster's CAs, and `assertMayWrite` checks them before each write. When the agent starts to
  * trust a new CA, this class also records that CA in the store.
  */
-import { type Claimant, claimStore, foreignStore, type ObjectStore, type OwnershipVerdict } from "@patina/checkpoint";
+import {
+  type Claimant,
+  claimStore,
+  foreignStoreError,
+  type ObjectStore,
+  type OwnershipVerdict,
+} from "@patina/checkpoint";
 import { everySeconds, type Stop } from "@patina/system";
 
 export interface StoreOwnershipOptions {
@@ -26,32 +32,32 @@ export class StoreOwnership {
 
   constructor(options: StoreOwnershipOptions) {
     this.#options = options;
-    this.#stopChecking = everySeconds(CHECK_EVERY_SECONDS, () => this.check());
-    this.check();
+    this.#stopChecking = everySeconds(CHECK_EVERY_SECONDS, () => this.checkInBackground());
+    this.checkInBackground();
   }
 
   /**
    * Checks the ownership in the background. Call it when the CAs change, because the store must record every step of a
    * rotation.
    */
-  check(): void {
-    this.permit().catch(this.#options.onFailed);
+  checkInBackground(): void {
+    this.assertMayWrite().catch(this.#options.onFailed);
   }
 
   /**
    * Throws `store-foreign` unless the agent may write, and also throws store errors. `afresh` bypasses the cached
    * result, in case the store was emptied or replaced.
    */
-  async permit(how?: "afresh"): Promise<void> {
+  async assertMayWrite(how?: "afresh"): Promise<void> {
     const { objects, cluster, claimant } = this.#options;
     const isStillOwn =
       this.#lastCheck?.verdict === "own" && this.#lastCheck.authorities === claimant().authorities.join();
     if (isStillOwn && how !== "afresh") return;
-    if ((await this.ask()) !== "own") throw foreignStore(objects, cluster);
+    if ((await this.checkAndRecordCas()) !== "own") throw foreignStoreError(objects, cluster);
   }
 
   /** Checks the ownership at the store, and records any new CAs there. Concurrent callers share one check. */
-  async ask(): Promise<OwnershipVerdict> {
+  async checkAndRecordCas(): Promise<OwnershipVerdict> {
     this.#asking ??= this.#claim().finally(() => (this.#asking = undefined));
     return this.#asking;
   }
@@ -67,7 +73,7 @@ export class StoreOwnership {
   /** The message for `patina status` if the store is not this fleet's, and otherwise undefined. */
   get fault(): string | undefined {
     if (this.#lastCheck === undefined || this.#lastCheck.verdict === "own") return undefined;
-    const { message, hint = "" } = foreignStore(this.#options.objects, this.#options.cluster);
+    const { message, hint = "" } = foreignStoreError(this.#options.objects, this.#options.cluster);
     return `this agent takes no checkpoints: ${message}. ${hint}`;
   }
 

@@ -12,7 +12,7 @@
  *   the old terms of the changed origins are subtracted, and their new terms are added.
  */
 import { type Holding, type Holdings, NO_HOLDING } from "./holding.js";
-import { hashText, holdingHash } from "./holdings-hash.js";
+import { formatHashAsHex, holdingHash } from "./holdings-hash.js";
 import { type NodeId, type OriginId, originNode } from "./ids.js";
 
 /** The read-only view of a `HeldTable`. */
@@ -107,7 +107,7 @@ export class HeldTable implements HeldVersions {
       high = (high - entry.high) >>> 0;
       low = (low - entry.low) >>> 0;
     }
-    return hashText(high, low);
+    return formatHashAsHex(high, low);
   }
 
   all(): Holdings {

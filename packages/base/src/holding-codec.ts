@@ -79,7 +79,7 @@ export function readRanges(reader: ByteReader, spansMax: number): Ranges {
  * Truncates each holding so that it has at most `spansMax` gaps, which is all that a peer's decoder accepts. The peer
  * then believes that the later versions are not held, and at worst sends them again.
  */
-export function holdingsWithin(holdings: Holdings, spansMax: number): Holdings {
+export function truncateToMaxGaps(holdings: Holdings, spansMax: number): Holdings {
   if ([...holdings.values()].every(({ gaps }) => gaps.spanCount <= spansMax)) return holdings;
   return new Map([...holdings].map(([origin, holding]) => [origin, holdingWithin(holding, spansMax)]));
 }

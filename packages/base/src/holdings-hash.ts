@@ -21,7 +21,7 @@ export function holdingsHash(holdings: Holdings): string {
     high = (high + halves[0]) >>> 0;
     low = (low + halves[1]) >>> 0;
   }
-  return hashText(high, low);
+  return formatHashAsHex(high, low);
 }
 
 /** One origin's contribution to `holdingsHash`, which is the sum of all contributions. */
@@ -30,6 +30,6 @@ export function holdingHash(origin: OriginId, { head, gaps }: Holding): readonly
   return [hash32(text, 1), hash32(text, 2)];
 }
 
-export function hashText(high: number, low: number): string {
+export function formatHashAsHex(high: number, low: number): string {
   return high.toString(16).padStart(8, "0") + low.toString(16).padStart(8, "0");
 }

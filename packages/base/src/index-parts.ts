@@ -78,7 +78,7 @@ export class PartSums {
   }
 
   /** Combines the checksums of the smallest parts into those of `count` larger parts. */
-  folded(count: number): number[] {
+  checksumsForParts(count: number): number[] {
     const sums = zeros(count);
     this.#chunks.forEach((chunk, chunkIndex) => {
       chunk?.forEach((sum, at) => {

@@ -33,7 +33,7 @@ export {
   NO_HOLDING,
 } from "./holding.js";
 export {
-  holdingsWithin,
+  truncateToMaxGaps,
   parseHoldings,
   readHeads,
   readHoldings,

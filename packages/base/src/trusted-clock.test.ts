@@ -114,6 +114,6 @@ test("an agent without witnesses follows a jump, but its stamps do only once tha
 
 test("an agent that starts without witnesses stamps from its last known time on", () => {
   const clock = new TrustedClock(at(8760));
-  clock.limitTo(-HOUR_MS, at(8760));
+  clock.capTimestampsAt(-HOUR_MS, at(8760));
   expect(stateOf(clock, 8760)).toEqual([8760, -1, undefined]);
 });

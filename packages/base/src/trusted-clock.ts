@@ -112,7 +112,7 @@ export class TrustedClock {
    * Caps timestamps while a starting agent waits for other members to confirm its time. `knownMs` is the latest time
    * that has provably passed, for example according to the agent's files. Undefined removes the cap.
    */
-  limitTo(knownMs: number | undefined, { monotonicMs }: Now): void {
+  capTimestampsAt(knownMs: number | undefined, { monotonicMs }: Now): void {
     this.#knownOffsetMs = knownMs === undefined || this.#isConfirmed ? undefined : knownMs - monotonicMs;
   }
 

@@ -26,7 +26,7 @@ export class Brake {
   }
 
   /** Records that `apps` rows were removed. */
-  note(apps: number, nowMs: number): void {
+  recordRemovals(apps: number, nowMs: number): void {
     const last = this.#recent.at(-1);
     if (last?.atMs === nowMs) this.#recent[this.#recent.length - 1] = { atMs: nowMs, apps: last.apps + apps };
     else this.#recent.push({ atMs: nowMs, apps });
@@ -38,7 +38,7 @@ export class Brake {
   }
 
   /** When an earlier removal leaves the window, so that more may be allowed. */
-  get reliefMs(): number {
+  get oldestExpiresAtMs(): number {
     return (this.#recent[0]?.atMs ?? Infinity) + this.#config.brakeWindowMs;
   }
 }

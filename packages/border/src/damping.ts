@@ -19,7 +19,7 @@ export class Damping {
   }
 
   /** Records a disappearance, and returns how long to wait before the app is removed. */
-  holdDownMs(app: string, nowMs: number): number {
+  recordFlapAndGetDelayMs(app: string, nowMs: number): number {
     const { flapsFree, flapHalfLifeMs, flappersMax, holdDownMs, holdDownMaxMs } = this.#config;
     const before = this.#flaps.get(app);
     const decayedCount = before === undefined ? 0 : before.count * 0.5 ** ((nowMs - before.atMs) / flapHalfLifeMs);

@@ -47,8 +47,8 @@ const IN_TURN = { apis: ["self"], ageMs: 0, rival: "other" };
 test("turns make no rival of a member that has gone within the last minute, however rarely this agent asks", () => {
   const others = new OtherAgents(false);
   others.update({ apis: ["other"], ageMs: 0 }, { ...ALONE, apis: new Set(OTHERS.apis) }, 0);
-  others.noteMet("other", 600_000);
-  others.noteMet("third", 601_000);
+  others.recordContact("other", 600_000);
+  others.recordContact("third", 601_000);
   others.update(IN_TURN, ALONE, 659_999);
   expect(others.rival).toBeUndefined();
   others.update(IN_TURN, ALONE, 660_000);
@@ -57,7 +57,7 @@ test("turns make no rival of a member that has gone within the last minute, howe
 
 test("a member that has just gone is a rival all the same, if this agent sees its heartbeats go on", () => {
   const others = new OtherAgents(false);
-  others.noteMet("other", 0);
+  others.recordContact("other", 0);
   for (const atMs of [1000, 11_000]) others.update({ ...OTHERS, rival: "self" }, ALONE, atMs);
   expect(others.rival).toBe("other");
 });

@@ -52,15 +52,15 @@ export class OtherAgents {
     this.#isUnproven = beganEmpty;
   }
 
-  get isUnproven(): boolean {
+  get mayHaveToJoin(): boolean {
     return this.#isUnproven;
   }
 
   /**
    * Records that this agent was in contact with a member just now. Call it when a member joins or a live member leaves.
    */
-  noteMet(api: string, nowMs: number): void {
-    this.#rivalPublisher.noteMet(api, nowMs);
+  recordContact(api: string, nowMs: number): void {
+    this.#rivalPublisher.recordContact(api, nowMs);
   }
 
   /**

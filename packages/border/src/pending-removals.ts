@@ -34,7 +34,7 @@ export class PendingRemovals {
 
   /** Returns when the hold-down ends. */
   startHoldDown(row: Row, nowMs: number): number {
-    const untilMs = nowMs + this.#damping.holdDownMs(row.app, nowMs);
+    const untilMs = nowMs + this.#damping.recordFlapAndGetDelayMs(row.app, nowMs);
     this.#holdDown.set(row, untilMs);
     return untilMs;
   }
@@ -76,11 +76,11 @@ export class PendingRemovals {
   /** When `mayRemoveDue` is worth asking again. */
   nextAttemptMs(nowMs: number): number {
     const pausedUntilMs = this.#pausedUntilMs();
-    return nowMs < pausedUntilMs ? pausedUntilMs : this.#brake.reliefMs;
+    return nowMs < pausedUntilMs ? pausedUntilMs : this.#brake.oldestExpiresAtMs;
   }
 
   onDueRemoved(nowMs: number): void {
-    this.#brake.note(this.#due.size, nowMs);
+    this.#brake.recordRemovals(this.#due.size, nowMs);
     this.#due.clear();
   }
 

@@ -25,7 +25,7 @@ export class RivalPublisher {
   #updatedMs = 0;
 
   /** Records recent contact with a member. Call it when a member joins or a live member leaves. */
-  noteMet(url: string, nowMs: number): void {
+  recordContact(url: string, nowMs: number): void {
     this.#recentMembers.add(url, nowMs);
   }
 

@@ -34,7 +34,7 @@ export class RowSlots {
       return shouldReport ? [{ kind: "refused", app }] : [];
     }
     const existsInRegion = true;
-    const timestamp = this.#withdrawn.next(app, highWater);
+    const timestamp = this.#withdrawn.takeTimestampForNewRow(app, highWater);
     return [publishEffect(this.#rows.add(app, appClass, timestamp, existsInRegion))];
   }
 

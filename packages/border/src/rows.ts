@@ -54,7 +54,7 @@ export class Rows {
 
   /** The checksums of the rows when they are divided into `count` parts. */
   sums(count: number): number[] {
-    return this.#sums.folded(count);
+    return this.#sums.checksumsForParts(count);
   }
 
   add(app: string, cls: PlacementClass, highWater: Hlc, isObserved: boolean): Row {

@@ -60,7 +60,7 @@ class Border {
   }
 
   advertised(): Map<string, PlacementClass | undefined> {
-    return new Map([...this.summary.apps()].map((app) => [app, this.summary.advertised(app)]));
+    return new Map([...this.summary.apps()].map((app) => [app, this.summary.advertisedClassOf(app)]));
   }
 
   kinds(): string[] {
@@ -82,8 +82,8 @@ describe("a row", () => {
     border.see("web", "serving");
     border.see("web", undefined);
     expect(border.pass(defaultSummaryConfig.holdDownMs - 1)).toEqual([]);
-    expect(border.summary.classOf("web")).toBeUndefined();
-    expect(border.summary.advertised("web")).toBe("serving");
+    expect(border.summary.observedClassOf("web")).toBeUndefined();
+    expect(border.summary.advertisedClassOf("web")).toBe("serving");
     expect(border.pass(1)).toEqual([{ kind: "withdraw", app: "web", highWater: 2n }]);
     expect(border.summary.appCount).toBe(0);
   });
@@ -192,9 +192,9 @@ describe("the brake", () => {
   test("allows more at the very time that it names, whatever the clock's fractions are", () => {
     const brake = new Brake(defaultSummaryConfig);
     for (let atMs = 0.1; atMs < 100_000; atMs += 97.3) {
-      brake.note(1000, atMs);
+      brake.recordRemovals(1000, atMs);
       expect(brake.allows(1000, 1000, atMs)).toBe(false);
-      expect(brake.allows(1000, 10_000, brake.reliefMs)).toBe(true);
+      expect(brake.allows(1000, 10_000, brake.oldestExpiresAtMs)).toBe(true);
     }
   });
 

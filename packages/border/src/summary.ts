@@ -138,13 +138,13 @@ export class Summary {
   }
 
   /** The app's class as last observed in the region, regardless of what is published. */
-  classOf(app: string): PlacementClass | undefined {
+  observedClassOf(app: string): PlacementClass | undefined {
     const row = this.#rows.get(app);
     return row?.isObserved === true ? row.class : undefined;
   }
 
   /** The class that the index should have for the app; undefined if it should have no row. */
-  advertised(app: string): PlacementClass | undefined {
+  advertisedClassOf(app: string): PlacementClass | undefined {
     return this.#rows.get(app)?.class;
   }
 

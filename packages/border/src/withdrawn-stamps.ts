@@ -26,7 +26,7 @@ export class WithdrawnStamps {
   }
 
   /** Returns the timestamp for a new row: that of the app's data (`highWater`), but always later than the removal. */
-  next(app: string, highWater: Hlc): Hlc {
+  takeTimestampForNewRow(app: string, highWater: Hlc): Hlc {
     const removedAt = this.#stamps.get(app);
     this.#stamps.delete(app);
     return removedAt === undefined || highWater > removedAt ? highWater : removedAt + 1n;

@@ -7,7 +7,7 @@ import { markDamaged, obsoleteDamageMarks } from "./gc/damage-marks.js";
 import { readManifest } from "./manifest/catalog.js";
 import { listCheckpoints } from "./manifest/list-checkpoints.js";
 import { readChain } from "./manifest/read-chain.js";
-import { latestGeneration, openGeneration } from "./manifest/generation.js";
+import { readLatestGenerationRecord, openGeneration } from "./manifest/generation.js";
 import { chunkKey, manifestKey } from "./manifest/keys.js";
 import { manifestHoldings } from "./manifest/holdings-text.js";
 import { type Manifest, manifestBytes } from "./manifest/manifest.js";
@@ -235,12 +235,12 @@ describe("generations", () => {
   };
 
   test("if two operators open the same generation, one succeeds, and the other learns what was opened", async () => {
-    expect(await latestGeneration(objects, "iad")).toBeUndefined();
+    expect(await readLatestGenerationRecord(objects, "iad")).toBeUndefined();
     const opened = await Promise.allSettled(
       ["ann", "bob"].map((by) => openGeneration(objects, "iad", { ...opening, by })),
     );
     expect(opened.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
-    const winner = await latestGeneration(objects, "iad");
+    const winner = await readLatestGenerationRecord(objects, "iad");
     const loser = winner?.by === "ann" ? "bob" : "ann";
     await expect(openGeneration(objects, "iad", { ...opening, by: loser })).rejects.toMatchObject({
       code: "checkpoint-conflict",
@@ -255,7 +255,7 @@ describe("generations", () => {
 
   test("the latest generation has the highest number, and every generation is higher than its parent", async () => {
     for (const generation of [2, 10, 9]) await openGeneration(objects, "iad", { ...opening, generation, by: "ann" });
-    expect((await latestGeneration(objects, "iad"))?.generation).toBe(10);
+    expect((await readLatestGenerationRecord(objects, "iad"))?.generation).toBe(10);
     const backwards = openGeneration(objects, "iad", { ...opening, parent: 2, by: "ann" });
     await expect(backwards).rejects.toMatchObject({ code: "bad-request" });
   });

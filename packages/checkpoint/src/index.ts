@@ -17,18 +17,18 @@
  *   proof/            records successful test restores
  *   moving/           copies checkpoints to another store, and marks the old store as moved
  */
-export { isShared } from "./file/access.js";
+export { isSharedWithGroup } from "./file/access.js";
 export { FileObjectStore } from "./file/file-object-store.js";
 export { shareDirectory, type ShareReport } from "./file/share-directory.js";
 export { markDamaged } from "./gc/damage-marks.js";
 export { prune, type PruneReport } from "./gc/prune.js";
-export { isFutureDated, newestAt } from "./manifest/future-dated.js";
+export { isFutureDated, newestUnlessFutureDated } from "./manifest/future-dated.js";
 export { readManifest, timeOf } from "./manifest/catalog.js";
 export { listCheckpoints } from "./manifest/list-checkpoints.js";
 export { readChain } from "./manifest/read-chain.js";
 export { type Branches, type Chain, ChainSearch } from "./manifest/chain-search.js";
 export type { Damaged } from "./manifest/known-damage.js";
-export { damagedCheckpoint, damageIn, type Finding } from "./manifest/damage.js";
+export { damagedCheckpoint, attributeDamageTo, type Finding } from "./manifest/damage.js";
 export { isDamage, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
@@ -36,12 +36,16 @@ export { findSettings } from "./doctor/find-settings.js";
 export { withManifestCache } from "./manifest/manifest-cache.js";
 export type { GenerationRecord } from "./manifest/generation-record.js";
 export {
-  latestGeneration,
+  readLatestGenerationRecord,
   openGeneration,
-  recordedGeneration,
+  highestRecordedGeneration,
   recordedOrSpareGeneration,
 } from "./manifest/generation.js";
-export { generationAfter, newestGeneration, type CurrentGeneration } from "./manifest/current-generation.js";
+export {
+  currentGenerationIfNewer,
+  highestGenerationInUse,
+  type CurrentGeneration,
+} from "./manifest/current-generation.js";
 export {
   CONTENT_NAMED,
   finishedKey,
@@ -71,11 +75,11 @@ export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
 export type { OnProgress, Progress } from "./progress.js";
 export { chainBytes, DATABASE_FILE, type FetchedDelta } from "./restoring/fetch-chain.js";
-export { completeRestore, quarantineDataDir, restoreDataDir } from "./restoring/restore.js";
+export { finishInterruptedRestore, quarantineDataDir, restoreDataDir } from "./restoring/restore.js";
 export { assertDiskSpace } from "./restoring/disk-space.js";
 export { claimPeriod } from "./schedule/claim.js";
-export { DEFAULT_SCHEDULE, type Due, dueAt, type ScheduleConfig } from "./schedule/due.js";
-export { turnOf } from "./schedule/turn.js";
+export { DEFAULT_SCHEDULE, type Due, checkpointDueAt, type ScheduleConfig } from "./schedule/due.js";
+export { countMembersAhead } from "./schedule/turn.js";
 export {
   KEY_FILE_NAME,
   keyFileNameOf,
@@ -88,7 +92,7 @@ export {
 } from "./sealing/key-ring.js";
 export { keyCopiesIn } from "./sealing/key-copies.js";
 export { isRotated, retireOldKeys, rewrapStoreKey } from "./sealing/key-rotation.js";
-export { findStoreKey } from "./sealing/store-key.js";
+export { loadStoreKey } from "./sealing/store-key.js";
 export { KEY_COPIES } from "./sealing/stored-key-records.js";
 export {
   type IncomingMove,
@@ -97,24 +101,30 @@ export {
   readMoveMarker,
   movedError,
   recordIncomingMove,
-  unfinishedMove,
+  unfinishedMoveError,
 } from "./moving/move-records.js";
 export { type Copied, StoreCopy } from "./moving/store-copy.js";
 export { hasCheckpoints, listAllCheckpoints } from "./manifest/whole-store.js";
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunk-codec.js";
 export { takeCheckpoint } from "./taking/take.js";
 export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.js";
-export { ignoredProxy } from "./s3/ignored-proxy.js";
+export { ignoredProxyWarning } from "./s3/ignored-proxy.js";
 export { DEFAULT_S3_LIMITS } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
 export { type CatalogEntry, tryReadManifest } from "./manifest/branches.js";
-export { includes, tipsOf } from "./manifest/version-vectors.js";
+export { hasAllWritesOf, tipsOf } from "./manifest/version-vectors.js";
 export { readNewestManifests } from "./manifest/newest-checkpoints.js";
-export { keepRecords, type KeptRecords } from "./manifest/keep-records.js";
+export { backUpAndRecreateRecords, type KeptRecords } from "./manifest/keep-records.js";
 export { readSpare } from "./manifest/spare.js";
-export { noteWaiting, readWaiting, WAITING_PERIOD_MS } from "./manifest/waiting.js";
-export { hasNotice, postNotices } from "./manifest/revocation-notices.js";
+export { writeWaitingReason, readWaitingReason, WAITING_PERIOD_MS } from "./manifest/waiting.js";
+export { hasRevocationNotice, postRevocationNotices } from "./manifest/revocation-notices.js";
 export { authoritiesOf } from "./manifest/owner-records.js";
-export { checkOwnership, type Claimant, claimStore, foreignStore, type OwnershipVerdict } from "./manifest/owner.js";
+export {
+  checkOwnership,
+  type Claimant,
+  claimStore,
+  foreignStoreError,
+  type OwnershipVerdict,
+} from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";
 export { type LostWrites, noteLostWrites, readLostWrites } from "./manifest/lost-writes.js";

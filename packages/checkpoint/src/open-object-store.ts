@@ -76,9 +76,9 @@ export interface CheckpointStore extends ObjectStore {
   /**
    * The test of whether the server respects If-None-Match. It is set only for a bucket whose URL relies on that header.
    */
-  readonly createOnly?: Pick<CreateOnlyCheck, "run" | "fault"> | undefined;
+  readonly createOnly?: Pick<CreateOnlyCheck, "run" | "lastOverwriteError"> | undefined;
   /** Renews and repairs any stored copies of the store's key. Throws if a new process could not open the store. */
-  keepKey(): Promise<KeptKey | undefined>;
+  maintainKeyRecords(): Promise<KeptKey | undefined>;
 }
 
 /**

@@ -10,7 +10,7 @@ const SLICE_BYTES = 2 ** 20;
 export async function* yieldingSlices(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   const slices = new Slices();
   for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
-    if (at > 0) await slices.next();
+    if (at > 0) await slices.yieldToRequests();
     yield bytes.subarray(at, at + SLICE_BYTES);
   }
 }

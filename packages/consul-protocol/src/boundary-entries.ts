@@ -7,7 +7,7 @@
  *   ignores it with a warning (`reported`)  `unsupported`, or `harmless` if no lookup is affected
  *   rejects the definition (`refused`)      `unsupported`
  */
-import { type Fields, plainKey } from "./fields.js";
+import { type Fields, normalizeFieldName } from "./fields.js";
 import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
 import { SCOPES } from "./scopes.js";
 
@@ -36,7 +36,7 @@ const PATINA_ONLY_FIELD = "weight";
 /** Returns an entry for each field of a service or check. `fields` has the parser's rules, by lower-case field name. */
 export function fieldEntries(fields: Fields): Entries {
   const consulSpelling = (key: string): string =>
-    SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
+    SPELLINGS.find((name) => normalizeFieldName(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
   const consulFields = Object.entries(fields).filter(([key]) => key !== PATINA_ONLY_FIELD);
   return Object.fromEntries(consulFields.map(([key, handling]) => [consulSpelling(key), fieldEntry(key, handling)]));
 }

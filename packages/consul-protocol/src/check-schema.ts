@@ -6,7 +6,7 @@ import { durationMs } from "@patina/base";
 import { parseAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { ConsulError } from "./http.js";
-import { parsed } from "./validation.js";
+import { normalizeAndValidate } from "./validation.js";
 
 export const CHECK_STATUSES = ["passing", "warning", "critical"] as const;
 export type CheckStatus = (typeof CHECK_STATUSES)[number];
@@ -29,7 +29,7 @@ const duration = z
 const count = z.number().int().min(0).optional();
 const hasPort = (text: string): boolean => parseAddress(text)?.port !== undefined;
 
-/** The keys are in lower case and have no underscores, because `parsed` normalises a definition's keys first. */
+/** The keys are in lower case and have no underscores, because `normalizeAndValidate` normalises a definition's keys first. */
 const schema = z.object({
   checkid: z.string().optional(),
   id: z.string().optional(),
@@ -74,8 +74,8 @@ export type CheckFields = z.output<typeof schema>;
  * Validates a check's fields, and requires exactly one kind. A missing kind is often a misspelt field, so that error
  * also lists the `warnings` about ignored fields.
  */
-export function checkFields(document: unknown, warnings: readonly string[]): CheckFields {
-  const fields = parsed(schema, document, "check");
+export function parseCheckFields(document: unknown, warnings: readonly string[]): CheckFields {
+  const fields = normalizeAndValidate(schema, document, "check");
   const kinds = (["http", "tcp", "grpc", "ttl"] as const).filter((kind) => fields[kind] !== undefined);
   if (kinds.length === 1) return fields;
   const details = kinds.length === 0 ? warnings : [`It has ${kinds.map((kind) => kind.toUpperCase()).join(" and ")}`];

@@ -4,9 +4,9 @@
  *
  * The `dialect` says where the definition came from. An API `request` or a `consul-file` gets Consul's defaults.
  * Patina's own service files and container labels (`patina`) get defaults that probe more often, but tolerate two
- * failures. Consul ignores case and underscores in field names, so `checkFields` turns `CheckID` into `checkid`.
+ * failures. Consul ignores case and underscores in field names, so `parseCheckFields` turns `CheckID` into `checkid`.
  */
-import { type CheckFields, checkFields, type CheckStatus } from "./check-schema.js";
+import { type CheckFields, parseCheckFields, type CheckStatus } from "./check-schema.js";
 import { CHECK_FIELDS, type Dialect, SEPARATE_CHECK_FIELDS, ignoredFieldWarnings } from "./fields.js";
 import { ConsulError } from "./http.js";
 import { identifier } from "./validation.js";
@@ -71,7 +71,7 @@ export function readCheck(
   dialect: Dialect,
 ): { check: Check; unfollowed: string[] } {
   const unfollowed = ignoredFieldWarnings(document, CHECK_FIELDS, dialect);
-  const fields = checkFields(document, unfollowed);
+  const fields = parseCheckFields(document, unfollowed);
   // A file may call the check's id `id`, whereas a request must call it `CheckID`.
   const id = fields.checkid ?? (dialect === "request" ? undefined : fields.id) ?? defaultId;
   return { check: checkFrom(fields, id, dialect), unfollowed };
@@ -80,7 +80,7 @@ export function readCheck(
 /** Parses a check that is defined outside any service. Throws an error with status 400 if it is invalid. */
 export function readSeparateCheck(document: unknown, dialect: Dialect): SeparateCheck & { unfollowed: string[] } {
   const unfollowed = ignoredFieldWarnings(document, SEPARATE_CHECK_FIELDS, dialect);
-  const fields = checkFields(document, unfollowed);
+  const fields = parseCheckFields(document, unfollowed);
   const check = checkFrom(fields, fields.id ?? fields.checkid ?? fields.name, dialect);
   if (!identifier.safeParse(check.id).success) throw new ConsulError(400, "Missing check name");
   const needsServiceAddress = check.target === "" || check.target.startsWith("/");
@@ -130,7 +130,7 @@ function checkFrom(fields: CheckFields, id: string, dialect: Dialect): Check {
   };
 }
 
-/** `checkFields` has ensured that exactly one of `http`, `grpc`, `tcp` and `ttl` is set. */
+/** `parseCheckFields` has ensured that exactly one of `http`, `grpc`, `tcp` and `ttl` is set. */
 function kindAndTarget({ http, grpc, tcp }: CheckFields): Pick<Check, "kind" | "target"> {
   if (http !== undefined) return { kind: "http", target: http };
   if (grpc !== undefined) return { kind: "grpc", target: grpc };

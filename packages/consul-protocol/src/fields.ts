@@ -126,11 +126,11 @@ export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect:
   if (!isRecord(document)) return [];
   const namesInUse = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
   // A field can appear in several spellings, such as `CheckID` and `check_id`, of which the last one counts.
-  const lastSpellings = new Map(namesInUse.map((name) => [plainKey(name), name]));
+  const lastSpellings = new Map(namesInUse.map((name) => [normalizeFieldName(name), name]));
 
   /** Returns undefined if the field needs no warning. */
   function whyIgnored(name: string, valueJson: string): string | undefined {
-    const key = plainKey(name);
+    const key = normalizeFieldName(name);
     const lastSpelling = lastSpellings.get(key) ?? name;
     if (lastSpelling !== name) return `${quoted(lastSpelling)} is the same field, and the last counts`;
     if (NO_EFFECT_VALUES.includes(valueJson)) return undefined;
@@ -161,13 +161,13 @@ export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect:
 }
 
 /** Normalises an object's field names, and drops the fields that are unset. */
-export function plainKeys(value: unknown): unknown {
+export function normalizeFields(value: unknown): unknown {
   if (!isRecord(value)) return value;
   const fieldsInUse = Object.entries(value).filter(([, field]) => !UNSET.includes(JSON.stringify(field)));
-  return Object.fromEntries(fieldsInUse.map(([name, field]) => [plainKey(name), field]));
+  return Object.fromEntries(fieldsInUse.map(([name, field]) => [normalizeFieldName(name), field]));
 }
 
-export function plainKey(name: string): string {
+export function normalizeFieldName(name: string): string {
   return name.toLowerCase().replaceAll("_", "");
 }
 

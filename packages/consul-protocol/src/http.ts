@@ -5,7 +5,7 @@
  */
 import { asAppError, ERRORS } from "@patina/base";
 import { type Context, Hono } from "hono";
-import { foreignScopes } from "./scopes.js";
+import { unsupportedScopesIn } from "./scopes.js";
 
 export const USUAL_HEADERS = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
@@ -32,7 +32,7 @@ export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
   const app = new Hono();
   app.use(async (c, next) => {
     await admit(c);
-    const [unsupportedScope] = LOOKUP.test(c.req.path) ? foreignScopes(c.req) : [];
+    const [unsupportedScope] = LOOKUP.test(c.req.path) ? unsupportedScopesIn(c.req) : [];
     if (unsupportedScope !== undefined)
       throw new ConsulError(
         400,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { completeCheck, readSeparateCheck } from "./check.js";
 import type { Dialect } from "./fields.js";
 import { readService } from "./service.js";
-import { registered } from "./shapes.js";
+import { consulServiceFields } from "./shapes.js";
 
 const HTTP = "http://127.0.0.1/";
 const checkOf = (check: object, dialect: Dialect = "request"): unknown =>
@@ -119,7 +119,7 @@ test.each([
   [{ weight: 0.05 }, { Passing: 1, Warning: 1 }],
 ])("Consul's clients get %j as %j, without the reserved tag", (fields, Weights) => {
   const { service } = readService({ name: "web", tags: ["a"], ...fields }, "request");
-  expect(registered(service)).toMatchObject({ Tags: ["a"], Weights });
+  expect(consulServiceFields(service)).toMatchObject({ Tags: ["a"], Weights });
 });
 
 test("a service reads back as it was registered", () => {
@@ -128,7 +128,7 @@ test("a service reads back as it was registered", () => {
     EnableTagOverride: true,
     TaggedAddresses: { Public: { Address: "192.0.2.1", Port: 0 } },
   };
-  expect(registered(readService({ Name: "web", ...sent }, "request").service)).toMatchObject(sent);
+  expect(consulServiceFields(readService({ Name: "web", ...sent }, "request").service)).toMatchObject(sent);
 });
 
 test("tagged addresses are reported unless the catalog has the same ones", () => {

@@ -8,10 +8,10 @@ import { appNameProblem } from "@patina/base";
 import { isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { type Check, readCheck } from "./check.js";
-import { type Dialect, type Fields, plainKeys, SERVICE_FIELDS, ignoredFieldWarnings } from "./fields.js";
+import { type Dialect, type Fields, normalizeFields, SERVICE_FIELDS, ignoredFieldWarnings } from "./fields.js";
 import { ConsulError } from "./http.js";
-import { tagged } from "./shapes.js";
-import { identifier, parsed } from "./validation.js";
+import { taggedAddressesFor } from "./shapes.js";
+import { identifier, normalizeAndValidate } from "./validation.js";
 import { resolveWeight } from "./weights.js";
 
 export interface Service {
@@ -42,10 +42,10 @@ const CHECKS_MAX = 16;
 
 /** Earlier releases ignored `ports` and tagged addresses, so an invalid value must not get the service rejected. */
 const namedPorts = z
-  .array(z.preprocess(plainKeys, z.object({ port: z.int().min(1).max(65_535), default: z.boolean().optional() })))
+  .array(z.preprocess(normalizeFields, z.object({ port: z.int().min(1).max(65_535), default: z.boolean().optional() })))
   .catch([]);
 const taggedAddress = z
-  .preprocess(plainKeys, z.object({ address: z.string().default(""), port: z.number().default(0) }))
+  .preprocess(normalizeFields, z.object({ address: z.string().default(""), port: z.number().default(0) }))
   .transform(({ address, port }) => ({ Address: address, Port: port }));
 
 const schema = z.object({
@@ -69,7 +69,7 @@ const schema = z.object({
  * differ. The result's `unfollowed` has a warning for each ignored field. Throws status 400 for an invalid definition.
  */
 export function readService(document: unknown, dialect: Dialect): { service: Service; unfollowed: string[] } {
-  const fields = parsed(schema, document, "service");
+  const fields = normalizeAndValidate(schema, document, "service");
   const { name, id = name, address, port, meta, check = [], checks = [] } = fields;
   const { tags, warningWeight, unfollowed: weightWarnings } = resolveWeight(fields.tags, fields.weight, fields.weights);
   if (name === "") throw new ConsulError(400, "Missing service name");
@@ -107,7 +107,7 @@ function readChecks(
   dialect: Dialect,
 ): { checks: Check[]; warnings: string[] } {
   // Some clients send an empty check to mean that there is none.
-  const definitions = documents.filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
+  const definitions = documents.filter((it) => JSON.stringify(normalizeFields(it)) !== "{}");
   if (definitions.length > CHECKS_MAX) throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
   const results = definitions.map((definition, at) => {
     // The default ids are the same as in Consul.
@@ -137,7 +137,7 @@ export function defaultPort(ports: unknown): number | undefined {
  */
 function fieldHandling({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
   const given = Object.entries(taggedaddresses);
-  const usual = tagged(address, { Address: address, Port: port });
+  const usual = taggedAddressesFor(address, { Address: address, Port: port });
   const areUsual = given.length > 0 && given.every(([tag, value]) => isDeepStrictEqual(value, usual[tag]));
   return areUsual ? { ...SERVICE_FIELDS, taggedaddresses: { kind: "followed" } } : SERVICE_FIELDS;
 }

@@ -26,7 +26,7 @@ export function nodeId(region: string, name: string): string {
  * `asRegistered` has the client's original values for fields that Patina ignores or rewrites. They are echoed, because
  * Nomad keeps re-registering a service for as long as they differ from what it sent.
  */
-export function registered(
+export function consulServiceFields(
   service: Omit<Service, "checks">,
   weight = weightOf({ tags: JSON.stringify(service.tags) }), // `weightOf` takes a database row, whose tags are JSON.
 ) {
@@ -36,7 +36,7 @@ export function registered(
     Service: app,
     Tags: asRegistered?.tags ?? tags.filter((tag) => !isReservedTag(tag)),
     Address: host,
-    TaggedAddresses: { ...tagged(host, { Address: host, Port: port }), ...asRegistered?.taggedAddresses },
+    TaggedAddresses: { ...taggedAddressesFor(host, { Address: host, Port: port }), ...asRegistered?.taggedAddresses },
     Meta: meta,
     Port: port,
     Weights: { Passing: Math.max(1, Math.round(weight)), Warning: warningWeight },
@@ -67,7 +67,7 @@ export function checkOf(
 }
 
 /** Builds Consul's `TaggedAddresses` for the host's IP family. A host name gets none. */
-export function tagged<T>(host: string, value: T): Record<string, T> {
+export function taggedAddressesFor<T>(host: string, value: T): Record<string, T> {
   if (isIpv4(host)) return { lan_ipv4: value, wan_ipv4: value };
   return isIpv6(host) ? { lan_ipv6: value, wan_ipv6: value } : {};
 }

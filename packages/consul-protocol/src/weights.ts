@@ -5,7 +5,7 @@
  * only produces a warning, and never gets the service rejected.
  */
 import { WEIGHT_TAG, WEIGHTS } from "@patina/endpoints";
-import { isRecord, plainKeys } from "./fields.js";
+import { isRecord, normalizeFields } from "./fields.js";
 
 export const WEIGHT_ADVICE = `write a number from ${WEIGHTS.min} to ${WEIGHTS.max}. To take all traffic from a machine, stop it`;
 
@@ -59,7 +59,7 @@ export function resolveWeight(tags: readonly string[], weightField: unknown, wei
 /** Reads Consul's `Weights`, such as `{"Passing": 10, "Warning": 1}`, which gives a weight for each check status. */
 function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown; unfollowed: string[] } {
   // A block in an HCL file is parsed as a list.
-  const fields = plainKeys(Array.isArray(weights) ? weights.at(-1) : weights);
+  const fields = normalizeFields(Array.isArray(weights) ? weights.at(-1) : weights);
   if (fields === undefined) return { unfollowed: [] };
   if (!isRecord(fields)) return { unfollowed: ['"weights" is ignored: it must be an object with "passing"'] };
   const { passing, warning, ...others } = fields;

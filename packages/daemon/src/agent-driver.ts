@@ -18,7 +18,7 @@ import type { Security } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { everySeconds, newSeed, type Stop } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
-import { untilFull } from "./io/input-queue.js";
+import { untilDoneOrQueueFull } from "./io/input-queue.js";
 import { LogFlusher } from "./io/log-flusher.js";
 import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
@@ -97,7 +97,7 @@ export class AgentDriver {
     this.write = this.#writes.write.bind(this.#writes);
     this.writeAlone = this.#writes.writeAlone.bind(this.#writes);
     this.earlierWrites = this.#writes.earlierWrites.bind(this.#writes);
-    if (isNewcomer) this.observe(joiningRecorder(this.#agent, dataDir)); // Clears the note on disk once it has joined.
+    if (isNewcomer) this.observeSteps(joiningRecorder(this.#agent, dataDir)); // Clears the note on disk once it has joined.
   }
 
   /** Listens and joins the cluster. Throws `port-in-use` or `config-invalid` when an address cannot be used. */
@@ -124,7 +124,7 @@ export class AgentDriver {
 
   #startPeriodicTasks(): void {
     // Runs one batch of housekeeping, unless other work holds the database. A result of true means "call me again".
-    const sweep = (): boolean => this.#steps.queue.isHeld || this.upkeep.sweep();
+    const sweep = (): boolean => this.#steps.queue.hasExclusiveWork || this.upkeep.sweep();
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),
       ...startSavingPeers(this.#agent, this.#dataDir),
@@ -178,7 +178,7 @@ export class AgentDriver {
   }
 
   /** The observer is called after each step. */
-  observe(observer: StepObserver): void {
+  observeSteps(observer: StepObserver): void {
     this.#steps.observers.add(observer);
   }
 
@@ -186,7 +186,7 @@ export class AgentDriver {
    * Pauses the steps while `during` writes on another SQLite connection. The pause ends early if the queue fills up.
    */
   async holdWrites(during: () => Promise<unknown>): Promise<void> {
-    await this.#steps.queue.runExclusively(async (queueFull) => untilFull(during(), queueFull));
+    await this.#steps.queue.runExclusively(async (queueFull) => untilDoneOrQueueFull(during(), queueFull));
   }
 
   // The remaining methods only forward the daemon's calls to the components.
@@ -222,17 +222,17 @@ export class AgentDriver {
   }
 
   /** The error to report if a newer process uses this node's id. Other members then ignore this process. */
-  get doubled(): AppError | undefined {
+  get duplicateNodeError(): AppError | undefined {
     return this.#writes.duplicateNodeError;
   }
 
   /** Whether the host at this address accepted the last TCP connection, even if the handshake failed afterwards. */
-  accepts(address: string): boolean {
-    return this.#streams?.accepts(address) ?? false;
+  wasLastDialAccepted(address: string): boolean {
+    return this.#streams?.wasLastDialAccepted(address) ?? false;
   }
 
   /** Asks the membership protocol to contact an address at which a member may be listening. */
-  call(address: string): void {
+  contactAddress(address: string): void {
     this.#membership?.tell({ kind: "call", address });
   }
 
@@ -259,13 +259,13 @@ export class AgentDriver {
   }
 
   /** True once a peer has rejected this member as revoked. A revoked member cannot learn that through replication. */
-  get isShutOut(): boolean {
+  get wasRejectedAsRevoked(): boolean {
     return this.#streams?.isShutOut ?? false;
   }
 
   /** Closes the streams of these revoked members, and rejects their streams and datagrams from now on. */
-  shutOut(nodes: readonly string[]): void {
-    this.#membership?.shutOut(nodes);
-    this.#streams?.shutOut(nodes);
+  blockRevokedMembers(nodes: readonly string[]): void {
+    this.#membership?.blockRevokedMembers(nodes);
+    this.#streams?.blockRevokedMembers(nodes);
   }
 }

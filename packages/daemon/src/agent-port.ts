@@ -7,7 +7,7 @@ import type { AgentPort, Requester } from "@patina/api";
 import type { Write, WriteOutcome } from "@patina/base";
 import { largeDeletions } from "./events/large-deletions.js";
 import type { DaemonParts } from "./daemon-parts.js";
-import { refuseDerived } from "./schema/derived-tables.js";
+import { assertNoDerivedTables } from "./schema/derived-tables.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { whyUnready } from "./findings/lag.js";
 import { readinessOf } from "./readiness/readiness.js";
@@ -35,7 +35,7 @@ export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
     events: parts.events,
     write: (write, client) => {
       // Derived tables are computed by Patina, so clients may not write them.
-      refuseDerived(write, derivedTables);
+      assertNoDerivedTables(write, derivedTables);
       guards.assertMayWrite(write);
       const written = write.kind === "statements" ? userWrites.write(write.statements, client) : driver.write(write);
       // A write without a client is not recorded in the event log.
@@ -51,18 +51,18 @@ export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
       return table === undefined ? report : { ...report, buckets: database.bucketDigests(table) };
     },
     schema: () => database.schemas.current(),
-    schemaFiles: () => parts.schemaFiles.now(),
+    schemaFiles: () => parts.schemaFiles.tryReadAndParse(),
     planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: nodeId }),
-    planDrop: (names) => database.schemas.drop(names),
+    planDrop: (names) => database.schemas.buildDropWrite(names),
     // The members that the database lists, whether or not they are running.
     enlisted: () => {
       const workers = database.workers.all();
       return database.members.roster().map((node) => ({ nodeId: node, worker: workers.get(node) ?? null }));
     },
-    eviction: (node) => database.members.eviction(node),
+    planEviction: (node) => database.members.eviction(node),
     readiness: () => {
       const otherReasons = [...connectivityReasons(), ...guards.tierUnreadyReasons()];
-      const { shutOut, security, version } = parts;
+      const { lockedOutError: shutOut, security, version } = parts;
       return { ...readinessOf(driver, database, otherReasons, findings, shutOut(), security?.expiredAt), version };
     },
     metrics: () => metrics.text(),
@@ -79,7 +79,7 @@ function recordLargeDeletions(
   const deletions = largeDeletions(outcome.rows, (table, app) => database.apps.hasRows(table, app));
   if (deletions.length === 0) return outcome;
   const recorded = deletions.map(async ({ subject, rows }) =>
-    events.count(client, { action: "delete", subject }, rows),
+    events.recordRowCount(client, { action: "delete", subject }, rows),
   );
   return Promise.all(recorded).then(() => outcome);
 }

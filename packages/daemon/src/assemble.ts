@@ -22,11 +22,11 @@ import { openData, prepareForWrites } from "./disk/open-data.js";
 import { BlackBox } from "./membership/black-box.js";
 import { Maintenance } from "./maintenance/maintenance.js";
 import { Integrity } from "./maintenance/integrity.js";
-import { startAbove } from "./replaced-errors.js";
+import { prepareRestartAboveBoot } from "./replaced-errors.js";
 import { SchemaFiles } from "./schema/schema-files.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
 import { watchFindings } from "./findings/agent-findings.js";
-import { openTransport, watchSecurity } from "./security/transport.js";
+import { loadTransportSecurity, watchSecurity } from "./security/transport.js";
 import type { DaemonOptions, DaemonParts, Tier } from "./daemon-parts.js";
 import { openEvents, openMetrics, watchComponents, watchDisk } from "./monitoring.js";
 import { openLiveQueries, openReaders, openUserWrites } from "./sql-processes.js";
@@ -35,7 +35,7 @@ import { openDatabase, openTime, startDriver } from "./start-replication.js";
 export async function assemble(options: DaemonOptions, closing: CleanupStack): Promise<DaemonParts> {
   const { config, tier, version, onFatal } = options;
   const log = createLogger(config.log.level, `${tier.role}/${config.cluster.name}`);
-  const security = await openTransport(config, tier.role); // Undefined if the cluster uses plaintext.
+  const security = await loadTransportSecurity(config, tier.role); // Undefined if the cluster uses plaintext.
   const time = await openTime(config, security, closing);
 
   const data = await openData({ config, log, closing }, security);
@@ -60,7 +60,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const backupParts = { ...restoreCheck, objects, location: agentStore?.location, watch: liveSecurity };
   const backups = startCheckpoints({ ...options, ...backupParts, database, driver, dataDir, log });
   closing.add(() => backups?.close());
-  if (backups !== undefined) metrics.watchCheckpoints(() => backups.status.measure());
+  if (backups !== undefined) metrics.addCheckpointMetrics(() => backups.status.measure());
   const node = dataDir.identity.nodeId;
   const access = await Access.open({ config, node, driver, security: liveSecurity, metrics, log });
   closing.add(() => access.close());
@@ -84,7 +84,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     checkpoints: backups?.checkpoints ?? new Checkpoints(undefined),
     agentStore,
     generations: backups?.generations,
-    shutOut: () => access.revoked ?? backups?.shutOut.whyUnready,
+    lockedOutError: () => access.ownHostRevokedError ?? backups?.shutOut.whyUnready,
     integrity: new Integrity(driver, maintenance),
     maintenance,
     metrics,
@@ -147,7 +147,7 @@ function actOnEvents(parts: {
   const { driver, log, liveQueries, schemas, dataDir, onFatal } = parts;
   driver.onEvent((event) => {
     // Disk errors are not fatal. The finding `unwritable-disk` reports them once, instead of a log line for each.
-    if (event.kind === "store-failed" && driver.database.disk.isOfDisk(event.error)) return;
+    if (event.kind === "store-failed" && driver.database.disk.isCausedByDiskFailure(event.error)) return;
     logEvent(log, event);
     if (event.kind === "changed") {
       liveQueries.onChanged(event.rows);
@@ -155,7 +155,7 @@ function actOnEvents(parts: {
     }
     if (event.kind === "store-failed") onFatal(event.error);
     // The cluster has seen a later start of this node, so the process must restart with a higher boot number.
-    if (event.kind === "outlived") onFatal(startAbove(dataDir, event.boot));
+    if (event.kind === "outlived") onFatal(prepareRestartAboveBoot(dataDir, event.boot));
   });
 }
 

@@ -65,7 +65,7 @@ export interface DaemonParts {
   /** Notices restores of the cluster, each of which starts a new generation. Undefined without an object store. */
   readonly generations: GenerationWatch | undefined;
   /** Returns an error once this agent knows that its host was revoked, or was left out of a rotation of the keys. */
-  readonly shutOut: () => AppError | undefined;
+  readonly lockedOutError: () => AppError | undefined;
   /** Finds and repairs damaged rows. */
   readonly integrity: Integrity;
   /** Keeps SQLite's write-ahead log short. */

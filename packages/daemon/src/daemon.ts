@@ -84,7 +84,7 @@ export class Daemon {
     try {
       return new Daemon(await assemble(options, closing));
     } catch (thrown) {
-      return closing.closeAfter(thrown);
+      return closing.closeAllAndRethrow(thrown);
     }
   }
 
@@ -128,7 +128,7 @@ export class Daemon {
   }
 
   /** The controls for joining the cluster. A tier uses them when an outside source, such as a router, names members. */
-  get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "setMustJoin"> {
+  get joining(): Pick<AgentDriver, "beganEmpty" | "contactAddress" | "setMustJoin"> {
     return this.#replication;
   }
 
@@ -210,8 +210,8 @@ export class Daemon {
   /**
    * Keeps the write-ahead log of another SQLite file short, by restarting it. The file's writer must pause meanwhile.
    */
-  async restartLogOf(path: string): Promise<void> {
-    await this.#parts.maintenance.restartLogOf(path);
+  async restartWalOf(path: string): Promise<void> {
+    await this.#parts.maintenance.restartWalOf(path);
   }
 
   /** Opens a listener until the agent stops. Throws `port-in-use` or `config-invalid`. */
@@ -232,7 +232,7 @@ export class Daemon {
     features: readonly Feature<Context>[],
     handlers?: ExtraHandlers,
   ): Promise<void> {
-    this.access.identifyRequests();
+    this.access.signOutgoingRequests();
     for (const feature of features) await feature.start(context, this.config);
     await serveApi(this.#parts, this.agent, context.routes, handlers);
     // `notifies` is set if systemd is waiting to hear that the agent has started.
@@ -251,7 +251,7 @@ export class Daemon {
 
   /** Throws if the tier forbids the write, or if this host is revoked. A revoked host's writes reach no other agent. */
   #assertMayWrite(write: Write): void {
-    const { revoked } = this.access;
+    const { ownHostRevokedError: revoked } = this.access;
     if (revoked !== undefined) throw revoked;
     this.#assertTierAllows(write);
   }

@@ -36,7 +36,7 @@ export class DatabaseUpkeep {
       if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
       for (const conflict of outcome.conflicts) this.#emit(conflict);
       // Let other work run between batches.
-      await slices.next();
+      await slices.yieldToRequests();
     } while (cursor !== undefined && !this.#isStopped);
     return { applied, remaining: this.#isStopped ? 0 : this.#database.quarantinedCount() };
   }

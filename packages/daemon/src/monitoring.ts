@@ -37,8 +37,8 @@ export function openMetrics(parts: {
     database,
     ...(security === undefined ? {} : { security }),
   });
-  driver.observe((input, effects) => metrics.observe(input, effects));
-  metrics.watchDisk(join(dataDir.path, "state.db"));
+  driver.observeSteps((input, effects) => metrics.observe(input, effects));
+  metrics.addDiskGauges(join(dataDir.path, "state.db"));
   return metrics;
 }
 
@@ -64,7 +64,7 @@ export function watchComponents(
   findings.watch("conflicting-schema", () => schemas.faults().conflicts);
   findings.watch("wrong-clock", () => time.faultText("wrong", "disputed"));
   findings.watch("unconfirmed-clock", () => time.faultText("unconfirmed"));
-  metrics.watchFindings(ALERTED_SEVERITIES, () => findings.found);
+  metrics.addFindingGauges(ALERTED_SEVERITIES, () => findings.found);
 }
 
 /** Starts probing the disk. An unwritable disk is reported at once, without waiting for the first periodic check. */
@@ -87,7 +87,7 @@ export function openEvents(
   const events = new EventRecord(driver, agent, log);
   if (restored !== undefined) {
     const { detail, ...start } = eventOfRestore(restored, agent, { key: newDbId(), atMs: systemNow().wallMs });
-    void events.keep(start, detail);
+    void events.recordPastEvent(start, detail);
   }
   return events;
 }

@@ -18,5 +18,5 @@ export function startSavingPeers(agent: Agent, dataDir: DataDir): Stop[] {
 }
 
 export async function savePeers(agent: Agent, dataDir: DataDir): Promise<void> {
-  return dataDir.rememberPeers(agent.remember(systemNow()));
+  return dataDir.rememberPeers(agent.membersToSave(systemNow()));
 }

@@ -24,8 +24,8 @@ export function supersededError(node: NodeId, by: { readonly boot: number; reado
  * Makes the next start use a number above `boot`, so that the cluster accepts it even if this host's clock is behind.
  * Returns the error with which this process exits.
  */
-export function startAbove(dataDir: DataDir, boot: number): AppError {
-  dataDir.startAbove(boot);
+export function prepareRestartAboveBoot(dataDir: DataDir, boot: number): AppError {
+  dataDir.setNextBootAbove(boot);
   return new AppError(
     "member-outlived",
     `the cluster has already seen a newer start (${boot}) of this node and ignores this one (${dataDir.identity.boot})`,

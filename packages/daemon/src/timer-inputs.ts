@@ -38,19 +38,19 @@ export class TimerInputs {
   #measureReplicationLag(input: Input): void {
     // A restarted agent defers local writes until peers confirm that its database is not an old copy. Any timer may
     // make the agent commit those writes, so in that state even `marks` must wait.
-    const skipsQueue = this.#steps.queue.isHeld && !this.#agent.defersWrites;
+    const skipsQueue = this.#steps.queue.hasExclusiveWork && !this.#agent.defersWrites;
     if (skipsQueue) this.#steps.runNow(input);
     else this.#steps.enqueue(input);
   }
 
   /**
-   * Delivers `sync`, once the timer has reached the front of the queue. `syncsAt` says whether this round will flush
+   * Delivers `sync`, once the timer has reached the front of the queue. `wouldSyncDiskAt` says whether this round will flush
    * the log to disk, which would block the main thread. If so, the background thread flushes the log before the round.
    */
   #startAntiEntropyRound(input: Input): void {
     const steps = this.#steps;
     const now = systemNow();
-    const needsDiskFlush = !steps.isStopped && this.#agent.syncsAt(now);
+    const needsDiskFlush = !steps.isStopped && this.#agent.wouldSyncDiskAt(now);
     if (needsDiskFlush) void this.flusher?.flushBefore(() => steps.runNow(input), steps.queue);
     else steps.runNow(input, now);
   }

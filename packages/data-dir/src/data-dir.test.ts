@@ -26,7 +26,7 @@ test("a node starts although its number cannot be saved, and saves it later", ()
   const second = new DataDir(dir, 2000);
   expect([second.identity.boot, second.whyUnsaved]).toEqual([2000, expect.stringContaining("node.json")]);
   unblock();
-  second.saveAgain();
+  second.retryUnsavedFiles();
   expect(second.whyUnsaved).toBeUndefined();
   second.close();
   const third = new DataDir(dir, 0);

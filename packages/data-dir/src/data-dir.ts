@@ -87,7 +87,7 @@ export class DataDir {
   }
 
   /** Retries the files that could not be saved. */
-  saveAgain(): void {
+  retryUnsavedFiles(): void {
     for (const [name, { text }] of this.#unsaved) this.#tryWriteOrDelete(name, text);
     if (this.#whyPeersUnsaved !== undefined && this.#peersText !== undefined) this.#peersFile.write(this.#peersText);
   }
@@ -105,7 +105,7 @@ export class DataDir {
   }
 
   /** Makes the next start use a number above `boot`. The cluster has seen that number, and ignores lower ones. */
-  startAbove(boot: number): void {
+  setNextBootAbove(boot: number): void {
     const { nodeId } = this.identity;
     this.#tryWriteOrDelete(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
   }
@@ -114,7 +114,7 @@ export class DataDir {
    * Makes the next start take its number from the clock alone, after a start with a clock that was ahead. A lower
    * number is safe, because the members have rejected the current one.
    */
-  forgetStart(): void {
+  resetBootNumber(): void {
     writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId: this.identity.nodeId, boot: 0 }));
     this.#unsaved.delete(IDENTITY_FILE);
   }
@@ -154,7 +154,7 @@ export class DataDir {
     this.#lock.close();
   }
 
-  /** Writes a file, or deletes it if `text` is undefined. A failure is recorded for `saveAgain`, and is not thrown. */
+  /** Writes a file, or deletes it if `text` is undefined. A failure is recorded for `retryUnsavedFiles`, and is not thrown. */
   #tryWriteOrDelete(name: string, text: string | undefined): void {
     const path = join(this.path, name);
     try {

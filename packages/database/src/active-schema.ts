@@ -8,7 +8,7 @@ import { AppError, type ApplyOutcome, type ChangedRow } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
 import { Engine, type DatabaseContext } from "./engine.js";
 import type { QuarantineCursor } from "./log/quarantine.js";
-import type { Adoption } from "./migration/adoption.js";
+import type { SchemaMigrator } from "./migration/adoption.js";
 import { readDrops, schemaHistory } from "./tables/schema-history.js";
 import { quoteName } from "./sql/tokens.js";
 
@@ -17,11 +17,11 @@ const RETRY_CHANGES = 4;
 
 export class ActiveSchema {
   readonly #context: DatabaseContext;
-  readonly #adoption: Adoption;
+  readonly #adoption: SchemaMigrator;
   readonly #statements = new Map<string, PreparedStatement>();
   readonly #columns = new Map<string, readonly string[]>();
 
-  constructor(context: DatabaseContext, adoption: Adoption) {
+  constructor(context: DatabaseContext, adoption: SchemaMigrator) {
     this.#context = context;
     this.#adoption = adoption;
   }
@@ -37,12 +37,12 @@ export class ActiveSchema {
     try {
       // `adopt` does not throw if existing rows violate the schema. It sets `problem`, and returns the current schema.
       this.rebuild(guard.read(() => this.#adoption.adopt(latest.sql, engine.schema)));
-      return this.#adoption.problem === undefined ? this.retryAll() : [];
+      return this.#adoption.problem === undefined ? this.retryAllQuarantined() : [];
     } catch (thrown) {
-      if (!(thrown instanceof AppError && guard.isOfDisk(thrown))) throw thrown;
+      if (!(thrown instanceof AppError && guard.isCausedByDiskFailure(thrown))) throw thrown;
       // The disk has failed, but the caller's transaction is already committed. Refuse further writes until the
       // database is reopened, which also adopts the schema.
-      guard.giveUp(thrown);
+      guard.refuseWritesUntilReopen(thrown);
       return [];
     }
   }
@@ -82,13 +82,13 @@ export class ActiveSchema {
   }
 
   /** Retries the whole quarantine, and returns the rows that changed. */
-  retryAll(): ChangedRow[] {
+  retryAllQuarantined(): ChangedRow[] {
     const { quarantine, owners } = this.#context;
     const rows: ChangedRow[] = [];
     let cursor: QuarantineCursor | undefined;
     if (quarantine.count === 0) return rows;
     do {
-      const { outcome, next } = this.retrySome(cursor);
+      const { outcome, next } = this.retrySomeQuarantined(cursor);
       rows.push(...outcome.rows);
       // A retried change may reveal that two hosts claim one row. This method returns only rows, so such conflicts are
       // queued, and are reported with the next changes from a peer.
@@ -99,7 +99,10 @@ export class ActiveSchema {
   }
 
   /** Retries the next few changes in one transaction. `next` is undefined once no changes are left. */
-  retrySome(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
+  retrySomeQuarantined(after: QuarantineCursor | undefined): {
+    outcome: ApplyOutcome;
+    next: QuarantineCursor | undefined;
+  } {
     const { quarantine, guard, engine } = this.#context;
     const changes = quarantine.next(after, RETRY_CHANGES);
     return { outcome: guard.write(() => engine.applier.retryQuarantined(changes)), next: changes.at(-1) };

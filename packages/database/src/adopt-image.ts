@@ -12,7 +12,7 @@ import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
 import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
 import { ReplicatedDatabase } from "./replicated-database.js";
-import { checkFacts, checkRows, damaged, inImage } from "./image-checks.js";
+import { assertClusterAndDigest, assertRowsMatchDigest, damaged, inImage } from "./image-checks.js";
 
 export interface AdoptImage {
   readonly cluster: string;
@@ -44,16 +44,16 @@ const ERASED_AT_ONCE = 5000;
  */
 export function adoptImage(imagePath: string, options: AdoptImage): void {
   const { cluster, digest, deltas = [] } = options;
-  // `checkFacts` is a quick check of the cluster name and the digest that the file has recorded. It reads no rows.
-  inImage(imagePath, (image) => checkFacts(image, { cluster, digest }));
+  // `assertClusterAndDigest` is a quick check of the cluster name and the digest that the file has recorded. It reads no rows.
+  inImage(imagePath, (image) => assertClusterAndDigest(image, { cluster, digest }));
   // Opening the image as a database also creates any missing system tables, so it may be needed even without deltas.
   if (deltas.length > 0 || lacksSystemTables(imagePath)) openAndApplyDeltas(imagePath, options, deltas);
   extendSchema(imagePath, options);
   inImage(imagePath, (image) => {
-    checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
-    // `checkRows` hashes every row again, which is slow. It is unnecessary if the image was scrubbed, because the
+    assertClusterAndDigest(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
+    // `assertRowsMatchDigest` hashes every row again, which is slow. It is unnecessary if the image was scrubbed, because the
     // deltas' rows were hashed as they were applied. It is then enough that the stored hashes add up to the digest.
-    if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
+    if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) assertRowsMatchDigest(image);
     recordGeneration(image, options);
   });
 }

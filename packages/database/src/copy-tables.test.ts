@@ -93,11 +93,11 @@ test("hidden data can be shown again or dropped, and dropped data stays erased",
   write(source, domain("a", { old: "hidden" }), { table: "pairs", values: { a: Buffer.from("a"), b: 1n } });
   write(source, { table: "leases", values: { id: "dropped", worker: "w1" } });
   apply(source, INDEX + DOMAINS.replace(", old TEXT", ""), ["domains.old", "pairs", "leases"]);
-  write(source, source.schemas.drop(["leases"]));
+  write(source, source.schemas.buildDropWrite(["leases"]));
 
   const copy = await copyOf(source);
   expect(copy.columns("domains")).toEqual(["name", "v"]);
-  expect(copy.schemas.drop(["pairs", "domains.old"])).toMatchObject({ values: { version: 4n } });
+  expect(copy.schemas.buildDropWrite(["pairs", "domains.old"])).toMatchObject({ values: { version: 4n } });
   apply(copy, ALL);
   expect(copy.read("SELECT old, b, (SELECT count(*) FROM leases) FROM domains, pairs")).toEqual([["hidden", 1n, 0n]]);
 });

@@ -42,10 +42,10 @@ test("a peer's forgotten deletions are recorded, and no delta starts from a stat
   const other = originId("2".repeat(32), "3".repeat(16));
   database.merges.finish(new Map(), { heads: new Map([[other, 7]]), horizon: 20n, settled: new Map([[other, 7]]) });
   database.merges.finish(new Map(), { heads: new Map([[other, 5]]), horizon: 10n, settled: new Map([[other, 5]]) });
-  expect([database.deletions.forgotten(), database.deletions.horizon]).toEqual([new Map([[other, 7]]), 20n]);
+  expect([database.deletions.latestPurgedVersions(), database.deletions.horizon]).toEqual([new Map([[other, 7]]), 20n]);
   database.close();
   const again = openTestDatabase(path, 1, SCHEMA);
-  expect(again.deletions.forgotten()).toEqual(new Map([[other, 7]]));
+  expect(again.deletions.latestPurgedVersions()).toEqual(new Map([[other, 7]]));
   again.close();
   expect(takeDelta(path, new Map(), scratch.newPath()).kind).toBe("collected");
 });
@@ -61,7 +61,7 @@ function forgetful(): { database: ReplicatedDatabase; path: string } {
   const database = openTestDatabase(path, 1, SCHEMA);
   for (const id of ["kept", "k"]) write(database, id, 1000);
   const { hlc } = write(database, "k", 3000, true);
-  database.deletions.noteStable(headsOf(database.holdings()), hlc + 1n, hlc + 1n);
+  database.deletions.startPurge(headsOf(database.holdings()), hlc + 1n, hlc + 1n);
   while (database.maintain(100));
   return { database, path };
 }
@@ -82,7 +82,7 @@ test("in a database of an earlier release that has forgotten deletions, all held
   new Database(path).exec("DELETE FROM _patina_meta WHERE key = 'settled'").close();
   for (const id of ["upgraded", "restarted"]) {
     const again = openTestDatabase(path, 1, SCHEMA);
-    expect([...again.deletions.settled().values()]).toEqual([3]);
+    expect([...again.deletions.versionsHeldAtPurge().values()]).toEqual([3]);
     write(again, id, 5000);
     again.close();
   }
@@ -102,7 +102,7 @@ test("a rollback salvages a deletion whose tombstone is gone, but not a row that
   earlier.apply(["kept", "forgotten", "remembered"].map((id) => write(database, id, 1000)));
   write(earlier, "elsewhere", 1000);
   const { hlc } = write(database, "forgotten", 3000, true);
-  database.deletions.noteStable(headsOf(database.holdings()), hlc + 1n, hlc + 1n);
+  database.deletions.startPurge(headsOf(database.holdings()), hlc + 1n, hlc + 1n);
   while (database.maintain(100));
   write(database, "remembered", 4000, true);
   for (const each of [database, earlier]) each.close();

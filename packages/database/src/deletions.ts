@@ -30,7 +30,7 @@ export class Deletions {
   readonly #context: DatabaseContext;
   readonly #readPurgedVersions: PreparedStatement;
   #isFromCheckpoint: boolean;
-  /** The cached result of `forgotten`, which is valid until the collector's `revision` changes. */
+  /** The cached result of `latestPurgedVersions`, which is valid until the collector's `revision` changes. */
   #purgedCache: { readonly revision: number; readonly heads: Heads } | undefined;
 
   constructor(context: DatabaseContext) {
@@ -44,7 +44,7 @@ export class Deletions {
   }
 
   /** Starts to purge each tombstone whose deletion is in `receivedByAll`, and is older than a cutoff time. */
-  noteStable(
+  startPurge(
     /** The transactions that every member has, along with all older writes that could undo their deletions. */
     receivedByAll: Heads,
     usualCutoff: Hlc,
@@ -69,7 +69,7 @@ export class Deletions {
    * tombstone is the only sign that this replica ever had the row.
    */
   #rowsExemptFromPurge(): Set<string> {
-    const rowsAheadOfTheirTransactions = this.#context.engine.log.unheld();
+    const rowsAheadOfTheirTransactions = this.#context.engine.log.keysOfIncompleteVersions();
     return new Set(rowsAheadOfTheirTransactions.map(({ table, key }) => rowId(table, key)));
   }
 
@@ -78,12 +78,12 @@ export class Deletions {
     return this.#context.guard.read(() => this.collector.isHalfFull);
   }
 
-  /** Suspends purging until the next `noteStable`. */
+  /** Suspends purging until the next `startPurge`. */
   pause(): void {
     this.collector.pause();
   }
 
-  // `forgotten`, `horizon` and `settled` describe past purges. Suppose that version 9 of the writer `a` deleted
+  // `latestPurgedVersions`, `horizon` and `settled` describe past purges. Suppose that version 9 of the writer `a` deleted
   // a row at 10:00, and that this replica purged the tombstone when it had all of that writer's versions up to 40.
 
   /**
@@ -93,7 +93,7 @@ export class Deletions {
    * The result includes the purges of peers whose rows this replica has merged. The same map is returned until more is
    * purged.
    */
-  forgotten(): Heads {
+  latestPurgedVersions(): Heads {
     const { revision } = this.collector;
     if (this.#purgedCache?.revision !== revision) this.#purgedCache = { revision, heads: this.#loadPurged() };
     return this.#purgedCache.heads;
@@ -116,7 +116,7 @@ export class Deletions {
    * from version 5, and this replica lacks the row. This replica did receive version 5, so the row must have been
    * deleted.
    */
-  settled(): Heads {
+  versionsHeldAtPurge(): Heads {
     return this.#context.guard.read(() => this.collector.settled());
   }
 

@@ -5,10 +5,10 @@
 import { hlcFromMs, type RowWrite, type SqlValue } from "@patina/base";
 import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.js";
 import { type ImageFacts, readFacts } from "./files/image-facts.js";
-import { beatenDeletions } from "./files/future-rows.js";
+import { deletionsLostToFutureRows } from "./files/future-rows.js";
 import { lowerStamps } from "./files/lower-stamps.js";
 import { commitRows, type Editor, withConnection, withDatabase } from "./image-access.js";
-import { refusalOfTrial } from "./migration/trial.js";
+import { trialMigrationError } from "./migration/trial.js";
 import { ORDER_RECORDS } from "./records/cluster-records.js";
 import { ReplicatedDatabase } from "./replicated-database.js";
 import { rowsTable } from "./tables/layout.js";
@@ -35,8 +35,8 @@ export function hasAppliedSchema(path: string): boolean {
  * Tests a schema that extends the database's own, without changing anything. Returns the reason why the existing rows
  * violate it, or undefined if they do not.
  */
-export function trySchema(path: string, sql: string): string | undefined {
-  return withConnection(path, (db) => refusalOfTrial(db, parseSchema(sql))?.message);
+export function whyRowsViolateSchema(path: string, sql: string): string | undefined {
+  return withConnection(path, (db) => trialMigrationError(db, parseSchema(sql))?.message);
 }
 
 /** Describes the image for a manifest. This reads all tables in order to count their rows. */
@@ -54,9 +54,9 @@ export function queryImage(path: string, sql: string): SqlValue[][] {
  * returns the deletions that such rows in `path` have overridden. It finds them in `correctlyDatedPath`, which has no
  * future timestamps.
  */
-export function deletionsBeatenIn(path: string, correctlyDatedPath: string, nowMs: number): RowWrite[] {
+export function deletionsLostToFutureRowsIn(path: string, correctlyDatedPath: string, nowMs: number): RowWrite[] {
   return withConnection(path, (db) =>
-    withConnection(correctlyDatedPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))),
+    withConnection(correctlyDatedPath, (sound) => deletionsLostToFutureRows(db, sound, hlcFromMs(nowMs))),
   );
 }
 
@@ -76,7 +76,7 @@ export function restampImage(path: string, rows: readonly RowWrite[], { node, wa
  */
 export function keepDroppedRows(path: string, formerPath: string): void {
   if (!hasDroppedAnyHost(path)) return;
-  withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.keepFrom(former)));
+  withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.saveCopiesFrom(former)));
 }
 
 /** Deleting a host's rows leaves a `drop` record in `ORDERS`, the table of administrative state, if that exists. */

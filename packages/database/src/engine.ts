@@ -28,7 +28,7 @@ import { QuarantineSweep } from "./apply/quarantine-sweep.js";
 import type { RowWatch } from "./apply/change-applier.js";
 import { RemoteApplier } from "./apply/remote-applier.js";
 import { SupersededRows } from "./log/superseded-rows.js";
-import { rowsOf, type TableRows, type UnknownData } from "./rows/rows.js";
+import { createTableAccessors, type TableRows, type UnknownData } from "./rows/rows.js";
 import type { Schema } from "./tables/schema.js";
 import type { Drops } from "./tables/schema-history.js";
 import { byName } from "./tables/schema-plan.js";
@@ -181,5 +181,5 @@ function prepareRowsAndTransactions(db: Database, tables: Table[], parts: Engine
   const { origins, digest, quarantine, sync, unknownData } = parts;
   // These objects cache tables in memory. A transaction saves the caches on commit, and reloads them on rollback.
   const caches = [origins, digest, quarantine];
-  return { transactions: new Transactions(db, caches, sync), rows: rowsOf(db, tables, unknownData) };
+  return { transactions: new Transactions(db, caches, sync), rows: createTableAccessors(db, tables, unknownData) };
 }

@@ -1,7 +1,7 @@
 /**
  * Verifies the image of a downloaded checkpoint, which is a full copy of an agent's SQLite file, while `adoptImage`
- * restores it. `checkFacts` is quick, and compares the cluster name and the digest (a fingerprint of all rows) that are
- * stored in the file. `checkRows` is slow, because it hashes every row again. Both throw `checkpoint-damaged`.
+ * restores it. `assertClusterAndDigest` is quick, and compares the cluster name and the digest (a fingerprint of all rows) that are
+ * stored in the file. `assertRowsMatchDigest` is slow, because it hashes every row again. Both throw `checkpoint-damaged`.
  */
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -25,7 +25,7 @@ export function inImage<T>(imagePath: string, work: (image: Database) => T): T {
   }
 }
 
-export function checkFacts(image: Database, expected: { cluster: string; digest: string }): void {
+export function assertClusterAndDigest(image: Database, expected: { cluster: string; digest: string }): void {
   let facts: ImageFacts;
   try {
     facts = readFacts(image);
@@ -37,7 +37,7 @@ export function checkFacts(image: Database, expected: { cluster: string; digest:
   if (facts.digest !== expected.digest) throw damaged(`its digest is ${facts.digest}, not ${expected.digest}`);
 }
 
-export function checkRows(image: Database): void {
+export function assertRowsMatchDigest(image: Database): void {
   const check = image.pragma("quick_check(1)", { simple: true });
   if (check !== "ok") throw damaged(`quick_check says ${String(check)}`);
   const [finding] = scrub(image);

@@ -12,7 +12,7 @@ import { defaultDatabaseLimits } from "./sqlite/limits.js";
 import { TOKENS } from "./tables/tokens.js";
 
 /** Returns the ids of the revoked tokens for which the database still has a tombstone. */
-export function revokedIn(path: string): ReadonlySet<string> {
+export function revokedTokenIdsIn(path: string): ReadonlySet<string> {
   const keys = queryImage(path, `SELECT key FROM _patina_tombstones WHERE tbl = '${TOKENS.table}'`);
   return new Set(keys.map(([key]) => String(decodeKey(key as Uint8Array, defaultDatabaseLimits.rowBytesMax)[0])));
 }
@@ -28,7 +28,7 @@ export function copyTokens(path: string, otherPath: string, ids: ReadonlySet<str
 }
 
 /** Deletes the tokens with these ids from the image. */
-export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wallMs }: Editor): void {
+export function revokeTokensIn(path: string, tokens: ReadonlySet<string>, { node, wallMs }: Editor): void {
   const isRevoked = (id: string): boolean => tokens.has(id);
   const edit = (database: ReplicatedDatabase): void =>
     commitRows(database, wallMs, deletionsWhere(database, TOKENS.table, "id", isRevoked));

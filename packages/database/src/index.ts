@@ -26,15 +26,15 @@ export { compareSample } from "./check/sample.js";
 export { adoptImage } from "./adopt-image.js";
 export {
   createImage,
-  deletionsBeatenIn,
+  deletionsLostToFutureRowsIn,
   describeImage,
   hasAppliedSchema,
   queryImage,
   restampImage,
   keepDroppedRows,
-  trySchema,
+  whyRowsViolateSchema,
 } from "./edit-image.js";
-export { copyTokens, revokedIn, revokeIn } from "./image-tokens.js";
+export { copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.js";
 export { mergeImages, mergeOrigins } from "./merge-images.js";
 export { prepareNextGeneration } from "./next-generation.js";
 export { copyTables } from "./copy-tables.js";
@@ -43,7 +43,7 @@ export type { CheckpointNote } from "./tables/checkpoint-notes.js";
 export { type Delta, takeDelta } from "./files/delta.js";
 export type { ImageFacts } from "./files/image-facts.js";
 export { convertToImage, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
-export { countBeyond, salvage, type SalvagedRow } from "./files/salvage.js";
+export { countRowsSinceCheckpoint, salvage, type SalvagedRow } from "./files/salvage.js";
 export { generationIn } from "./files/identity.js";
 export { type FleetRecord, readFleetRecord, writeFleetRecord } from "./files/fleet-record.js";
 export { defaultDatabaseLimits } from "./sqlite/limits.js";
@@ -76,7 +76,7 @@ export {
   readEvent,
   readEvents,
   type StoredEvent,
-  surplusEvents,
+  surplusEventDeletions,
 } from "./tables/events.js";
 export { outageDeletion, type OutageKind, outageRow, readOutages } from "./tables/outages.js";
 export { TOKENS } from "./tables/tokens.js";
@@ -84,8 +84,8 @@ export {
   HOST_REVOCATIONS,
   readRecord,
   readRecords,
-  recordDeletion,
-  recordRow,
+  buildRecordDeletion,
+  buildRecordWrite,
   recordsById,
 } from "./tables/access-rows.js";
 export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.js";
@@ -100,5 +100,5 @@ export { schemaLimits } from "./tables/schema-limits.js";
 export { assignmentsOf } from "./sql/assignments.js";
 export { numberParameters } from "./sql/parameters.js";
 export { kindOf } from "./tables/column-kind.js";
-export { columnValue, type TypedColumn } from "./tables/column-value.js";
+export { convertToColumnType, type TypedColumn } from "./tables/column-value.js";
 export { type TrialResult, TrialRunner } from "./write/trial-runner.js";

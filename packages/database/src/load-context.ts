@@ -23,7 +23,7 @@ export function loadContext(options: DatabaseOptions, schema: Schema, given: Giv
   const origins = new Origins(sql); // Which transactions of each writer have been applied.
   const fence = new GenerationFence(sql, origins); // Rejects the writes that a restore has reverted.
   // New timestamps must exceed all stored ones, and also the floor that the last restore has set.
-  const clock = new HlcClock(origins.highWater());
+  const clock = new HlcClock(origins.latestTimestamp());
   clock.observe(fence.floor);
   const quarantine = new Quarantine(plain, origins); // Replicated changes that could not be applied.
   const digest = new Digest(sql); // The sum of all row hashes, which replicas compare.

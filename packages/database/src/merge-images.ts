@@ -30,7 +30,7 @@ export function mergeOrigins(
   mergeWith(targetPath, sourcePath, (target, source) => {
     // A deletion is copied as a tombstone, but the source purges old tombstones. If the target lacks a purged deletion,
     // that writer's changes cannot be copied completely, so the writer is skipped.
-    const purgedUpTo = source.deletions.forgotten();
+    const purgedUpTo = source.deletions.latestPurgedVersions();
     for (const origin of originsWithMissedDeletions(target, purgedUpTo)) admitted.delete(origin);
     copyMissingVersions(target, source, (origin) => admitted.has(origin));
   });

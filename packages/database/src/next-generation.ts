@@ -49,7 +49,7 @@ function carryOver(database: ReplicatedDatabase, state: CarriedOverState): strin
     ...replacementOfOrders(database, state),
   ]);
   // A second commit is needed, because `deletionsForRemovedWorkers` reads the orders that the first commit wrote.
-  const absenceRecords = absentNodes.map((node) => database.members.dropping(node));
+  const absenceRecords = absentNodes.map((node) => database.members.buildAbsentAtRestoreWrite(node));
   commitRows(database, wallMs, [...absenceRecords, ...deletionsForRemovedWorkers(database), ...events]);
   return database.origin;
 }
@@ -110,7 +110,7 @@ function deletionsOfObsoleteRecords(
 function replacementOfOrders(database: ReplicatedDatabase, { orders, wallMs }: CarriedOverState): RowWrite[] {
   if (orders === undefined) return [];
   const cancellations = [...database.orders.all()].flatMap(([worker, ordersByKind]) =>
-    (Object.keys(ordersByKind) as OrderKind[]).map((kind) => database.orders.lifting(worker, kind, wallMs)),
+    (Object.keys(ordersByKind) as OrderKind[]).map((kind) => database.orders.buildCancellation(worker, kind, wallMs)),
   );
   return [...cancellations, ...orders.map((values) => ({ table: ORDERS.table, values }))];
 }

@@ -15,9 +15,9 @@ export const BATCH_BYTES = 1 << 20;
 /** Step 1: reads what the source remembers about its purges. The examples are for one origin, A. */
 export function purgeRecordOf({ deletions }: ReplicatedDatabase): PurgeRecord {
   return {
-    heads: deletions.forgotten(), // `A: 8` means that A's last purged deletion was in version 8.
+    heads: deletions.latestPurgedVersions(), // `A: 8` means that A's last purged deletion was in version 8.
     horizon: deletions.horizon, // The latest timestamp of any purged tombstone.
-    settled: deletions.settled(), // `A: 10` means that the source had all of A's versions 1-10 when it purged.
+    settled: deletions.versionsHeldAtPurge(), // `A: 10` means that the source had all of A's versions 1-10 when it purged.
   };
 }
 

@@ -64,7 +64,7 @@ test("takes writes, and sends everything to a new member", () => {
 
 test("knows which deletions were forgotten, and dates none later than the last stamp seen", () => {
   const database = openTestDatabase(path, 1, "");
-  expect([...database.deletions.forgotten().keys()]).toEqual([database.origin]);
+  expect([...database.deletions.latestPurgedVersions().keys()]).toEqual([database.origin]);
   expect(database.deletions.horizon).toBeGreaterThan(0n);
   expect(database.deletions.horizon).toBeLessThanOrEqual(database.highWater());
   database.close();

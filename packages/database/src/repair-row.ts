@@ -46,10 +46,10 @@ export function repairRow(
     const writerNumber = must(origins.knownIndex(peerStamp.origin), "an origin that is held");
     const hash = rowHash(table.name, keyBytes, peerStamp, state);
     const clock = { ...peerStamp, origin: writerNumber, hash };
-    const values = rows.putState(key, keyBytes, decodeState(table, state, state.length), clock, local);
+    const values = rows.putPeerRow(key, keyBytes, decodeState(table, state, state.length), clock, local);
 
     // The change log lists each transaction's keys. It may have dropped the key of a missing row, so add the key again.
-    log.appendMore(db, writerNumber, peerStamp.version, [{ table: table.name, key: keyBytes }]);
+    log.appendPartialVersion(db, writerNumber, peerStamp.version, [{ table: table.name, key: keyBytes }]);
     // Replace the row's old hash in the digest. If the row or its clock was deleted directly in the file, nothing
     // subtracted the hash. The digest then still includes the row, so add 0.
     digest.add(table.name, keyBytes, local?.clock === undefined ? 0n : hash - local.clock.hash);
@@ -61,7 +61,7 @@ export function repairRow(
   if (local.clock !== undefined) return "unresolved"; // The damaged row stays as it is.
   // The row has no clock, so Patina never wrote it. Remove the row, and any values for columns outside the schema.
   rows.delete(key);
-  rows.clearUnknown(keyBytes);
+  rows.resetUnknownData(keyBytes);
   return { table: table.name, key, kind: "delete", appBefore, app: undefined };
 }
 

@@ -48,9 +48,9 @@ export class Repairs {
    * Corrects a bucket's stored checksum from `expected` to `found`, which the caller has computed from the actual rows.
    * Returns false if the stored checksum has changed in the meantime.
    */
-  rebase(table: string, bucket: number, { expected, found }: Pick<Bucket, "expected" | "found">): boolean {
+  correctBucketDigest(table: string, bucket: number, { expected, found }: Pick<Bucket, "expected" | "found">): boolean {
     const { digest, guard, engine } = this.#context;
-    const rebase = (): boolean => digest.rebase(table, bucket, expected, found);
+    const rebase = (): boolean => digest.replaceSumIfUnchanged(table, bucket, expected, found);
     return guard.write(() => engine.transactions.run("FULL", rebase));
   }
 }

@@ -310,12 +310,12 @@ describe("replication", () => {
 
 test("an app's high-water mark counts only its own rows, deleted ones included", () => {
   const database = node(1);
-  expect(database.apps.highWater("machines", "web")).toBe(0n);
+  expect(database.apps.latestTimestamp("machines", "web")).toBe(0n);
   const first = exec(database, "INSERT INTO machines (id, app) VALUES ('m1', 'web')") as Change;
   exec(database, "INSERT INTO machines (id, app) VALUES ('m2', 'api')");
-  expect(database.apps.highWater("machines", "web")).toBe(first.hlc);
+  expect(database.apps.latestTimestamp("machines", "web")).toBe(first.hlc);
   const gone = exec(database, "DELETE FROM machines WHERE app = 'web'") as Change;
-  expect(database.apps.highWater("machines", "web")).toBe(gone.hlc);
+  expect(database.apps.latestTimestamp("machines", "web")).toBe(gone.hlc);
 });
 
 test("sweeping dead keys from the log in slices does not change what is read back", () => {

@@ -45,7 +45,7 @@ import type { Extract } from "./log/extract.js";
 import { UnknownColumns } from "./rows/unknown-columns.js";
 import { adoptDbId, checkCluster, nameDatabase } from "./files/identity.js";
 import { OWN_TABLES } from "./files/image-facts.js";
-import { countSync, createEngineTables, readMeta } from "./tables/layout.js";
+import { writeToForceSync, createEngineTables, readMeta } from "./tables/layout.js";
 import { defaultDatabaseLimits } from "./sqlite/limits.js";
 import { Members } from "./tables/members.js";
 import { MoveNotes } from "./tables/moves.js";
@@ -55,7 +55,7 @@ import { reloadSystemCaches } from "./tables/system-caches.js";
 import { Workers } from "./tables/workers.js";
 import { Chains } from "./log/kept-links.js";
 import { ActiveSchema } from "./active-schema.js";
-import { Adoption } from "./migration/adoption.js";
+import { SchemaMigrator } from "./migration/adoption.js";
 import { readObject, type StoredObject, tableNamed, tableUnknown } from "./write/object.js";
 import { cannotOpen, openBoth } from "./sqlite/open-database.js";
 import { Lineage } from "./log/lineage.js";
@@ -120,7 +120,7 @@ export class ReplicatedDatabase {
   readonly #housekeeping: Housekeeping;
   readonly #recentChanges: RecentChanges;
   readonly #newDbId: () => DbId;
-  /** The value of `writeMark` up to which another thread has synced the file (see `noteFlushed`). */
+  /** The value of `writeCount` up to which another thread has synced the file (see `noteFlushed`). */
   #writeCountAtSync: number | undefined;
 
   /**
@@ -145,7 +145,7 @@ export class ReplicatedDatabase {
       // Choose the schema, and migrate the file to it. Data that does not fit the schema is kept as "unknown".
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
       const previousSchemaSql = readMeta(sql, "schema");
-      const migrator = new Adoption(sql, unknownData);
+      const migrator = new SchemaMigrator(sql, unknownData);
       const schema = migrator.open(readSchemaFiles);
 
       // Load this database's identity and the system tables.
@@ -187,7 +187,7 @@ export class ReplicatedDatabase {
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#refreshSystemState(rows));
       this.#housekeeping = new Housekeeping(context, this.#activeSchema, this.deletions);
       // A new schema may accept changes that could not be applied earlier.
-      if (previousSchemaSql !== schema.sql) this.#activeSchema.retryAll();
+      if (previousSchemaSql !== schema.sql) this.#activeSchema.retryAllQuarantined();
     } catch (thrown) {
       this.close();
       throw cannotOpen(options.path, thrown);
@@ -219,8 +219,10 @@ export class ReplicatedDatabase {
    * committed, and only reopening the file shows whether they were.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
-    // If a write changes the schema, `withRecords` adds a row for each dropped name and each added column.
-    const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));
+    // If a write changes the schema, `withDropAndAddRecords` adds a row for each dropped name and each added column.
+    const outcomes = this.#guard.write(() =>
+      this.#engine.writer.commit(this.schemas.withDropAndAddRecords(writes), wallMs),
+    );
     for (const outcome of outcomes) {
       if (!outcome.ok || outcome.change === undefined) continue;
       this.#recentChanges.add(outcome.change);
@@ -239,8 +241,8 @@ export class ReplicatedDatabase {
    * Whether a user's statements are safe to run on the main thread. They must be simple enough for `commit` to count
    * their rows and bytes, and to abort them at a limit. It counts only if the write has a deadline (`Write.isLate`).
    */
-  isCountable(statements: readonly Statement[]): boolean {
-    return this.#engine.cheap.includes(statements);
+  canRunOnMainThread(statements: readonly Statement[]): boolean {
+    return this.#engine.cheap.isCheap(statements);
   }
 
   /**
@@ -252,12 +254,12 @@ export class ReplicatedDatabase {
     const id = this.#newDbId();
     const rename = (db: Database): void => {
       nameDatabase(db, node, id);
-      this.lineage.notePlace(db); // Records this address and directory, so that a copy elsewhere can be recognised.
+      this.lineage.recordLocation(db); // Records this address and directory, so that a copy elsewhere can be recognised.
     };
     // "FULL" is SQLite's `synchronous` mode in which a commit waits for the disk.
     this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
     this.#context.self = originId(node, id);
-    this.members.rename(id);
+    this.members.setOwnDbId(id);
     this.#activeSchema.rebuild();
   }
 
@@ -309,7 +311,7 @@ export class ReplicatedDatabase {
 
   /** Like `apply`, but for a piece of a peer's snapshot of all rows. It marks no version as held. */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
-    const outcome = this.#guard.write(() => this.#engine.applier.join(changes, dependencies));
+    const outcome = this.#guard.write(() => this.#engine.applier.applySnapshotPiece(changes, dependencies));
     return this.#finishApply(outcome);
   }
 
@@ -387,7 +389,7 @@ export class ReplicatedDatabase {
 
   /** Retries a few quarantined changes in one transaction. `next` is undefined at the end. Throws like `apply`. */
   retryQuarantined(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
-    const { outcome, next } = this.#activeSchema.retrySome(after);
+    const { outcome, next } = this.#activeSchema.retrySomeQuarantined(after);
     return { outcome: this.#finishApply(outcome), next };
   }
 
@@ -439,12 +441,12 @@ export class ReplicatedDatabase {
   }
 
   /** A counter that increases with every write to the file. */
-  get writeMark(): number {
+  get writeCount(): number {
     return totalChanges(this.#plain) + totalChanges(this.#sql);
   }
 
   /**
-   * Records that another thread has synced the write-ahead log. `writeCount` is the value of `writeMark` when that sync
+   * Records that another thread has synced the write-ahead log. `writeCount` is the value of `writeCount` when that sync
    * began. If nothing has been written since, `makeDurable` can skip its own sync.
    */
   noteFlushed(writeCount: number): void {
@@ -461,8 +463,8 @@ export class ReplicatedDatabase {
     if (sync.isDurable) return;
     this.#guard.write(() => {
       // Unless another thread has already synced every write, force a sync by committing a dummy write.
-      if (this.#writeCountAtSync === this.writeMark) sync.isDurable = true;
-      else this.#engine.transactions.run("FULL", () => countSync(plain));
+      if (this.#writeCountAtSync === this.writeCount) sync.isDurable = true;
+      else this.#engine.transactions.run("FULL", () => writeToForceSync(plain));
     });
   }
 
@@ -477,7 +479,7 @@ export class ReplicatedDatabase {
   }
 
   /** Tells whether and how the disk has failed. */
-  get disk(): Pick<WriteGuard, "trouble" | "failure" | "isOfDisk" | "giveUp"> {
+  get disk(): Pick<WriteGuard, "trouble" | "failure" | "isCausedByDiskFailure" | "refuseWritesUntilReopen"> {
     return this.#guard;
   }
 
@@ -498,7 +500,7 @@ export class ReplicatedDatabase {
    * pages of the log may exist only in the kernel's cache. A power failure would lose those pages, and with them all
    * later commits in the log. Throws like `commit`.
    */
-  emptyLog(): void {
+  truncateWal(): void {
     this.#guard.write(() => this.#plain.pragma("wal_checkpoint(TRUNCATE)"));
   }
 }

@@ -8,7 +8,7 @@ const LIMIT_MS = 600_000;
 const DROP_MS = LIMIT_MS + ABSENCE_MS.rowsKept;
 
 function next(nowMs: number, more: Partial<AbsentHost> = {}, count = new AbsenceTracker(1)): AbsenceRecord | undefined {
-  return count.due(
+  return count.recordsToWrite(
     [{ id: "a", sinceMs: 0, isDeparted: true, record: undefined, ...more }],
     LIMIT_MS,
     nowMs,
@@ -28,7 +28,7 @@ test("a host is removed at the limit, and its rows are dropped three days later,
 
 test("a side of a partition removes a host, and keeps its rows", () => {
   const due = (record?: AbsenceRecord): unknown =>
-    new AbsenceTracker(1).due(
+    new AbsenceTracker(1).recordsToWrite(
       [{ id: "a", sinceMs: 0, isDeparted: true, record }],
       LIMIT_MS,
       DROP_MS,

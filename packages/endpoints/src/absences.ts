@@ -66,7 +66,7 @@ export class AbsenceTracker {
    * Rows are dropped only if `isUndivided` confirms that there is no network partition. Otherwise the two sides would
    * drop each other's rows, and all machines would briefly be missing when the sides reconnect.
    */
-  due<T extends AbsentHost>(
+  recordsToWrite<T extends AbsentHost>(
     missed: readonly T[],
     limitMs: number,
     nowMs: number,

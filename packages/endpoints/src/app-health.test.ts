@@ -1,20 +1,20 @@
 /** Which machines count as passing, failing and silent. */
 import { expect, test } from "vitest";
-import { healthOf, isAllFailing } from "./app-health.js";
+import { countByHealth, isAllFailing } from "./app-health.js";
 import { AppTrouble } from "./app-trouble.js";
 import { defaultEndpointRules } from "./endpoint-rules.js";
 import { listMachines } from "./judge.js";
 import type { MachineRow } from "./labels.js";
-import { troubleOf } from "./row-health.js";
+import { healthOfRow } from "./row-health.js";
 import { tagsOf } from "./labels.js";
-import type { Out } from "./out.js";
+import type { OutOfService } from "./out.js";
 
 const row = (id: string, state: string, tags = ""): MachineRow => ({ id, state, tags, worker: "w", address: "h:1" });
 const [PASSING, STOPPED] = [row("w/file/a", "started"), row("w/file/b", "stopped")];
 const TAGGED = row("w/file/c", "stopped", '["v2","patina.failing"]');
 
-const health = (instances: MachineRow[], out: Out = {}) =>
-  healthOf(listMachines([{ region: "iad", instances, out }], defaultEndpointRules));
+const health = (instances: MachineRow[], out: OutOfService = {}) =>
+  countByHealth(listMachines([{ region: "iad", instances, out }], defaultEndpointRules));
 
 test("a stopped machine fails by its tag or by its registrar's report, and maintenance overrules the tag", () => {
   expect(health([PASSING, STOPPED, TAGGED])).toEqual({ passing: 1, failing: 1, silent: 0 });
@@ -45,7 +45,7 @@ test.each([
   [undefined, TAGGED, { checks: { "w/file/c": "maintenance: deploy" } }],
   [undefined, STOPPED, { workers: { w: "drained" } }],
 ] as const)("a row's trouble is %s: %j, %j", (trouble, machine, out) => {
-  expect(troubleOf({ region: "iad", instances: [machine], out }, machine, defaultEndpointRules)).toBe(trouble);
+  expect(healthOfRow({ region: "iad", instances: [machine], out }, machine, defaultEndpointRules)).toBe(trouble);
 });
 
 test("a row without an address does not hide that an app's endpoints are gone", () => {

@@ -15,7 +15,7 @@ export const NO_MACHINES: AppHealth = { passing: 0, failing: 0, silent: 0 };
  * Adds the machines to the counts in `before`. A failing machine whose worker or registrar is unreachable counts as
  * `silent`, because its check may be succeeding by now.
  */
-export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINES): AppHealth {
+export function countByHealth(machines: readonly ListedMachine[], before = NO_MACHINES): AppHealth {
   const health = { ...before };
   for (const machine of machines) {
     const category = categoryOf(machine);

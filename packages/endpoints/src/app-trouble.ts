@@ -6,7 +6,7 @@
 import { type EndpointRules, hasAddressValue } from "./endpoint-rules.js";
 import type { Cause } from "./out.js";
 import type { RegionMachines } from "./region-machines.js";
-import { troubleOf } from "./row-health.js";
+import { healthOfRow } from "./row-health.js";
 
 /** The health of a group of rows. It is undefined until the group has a row that is meant to serve. */
 type GroupHealth = Cause | "passing" | undefined;
@@ -18,7 +18,7 @@ export class AppTrouble {
   add(region: RegionMachines, rules: EndpointRules): void {
     for (const row of region.instances) {
       if (this.#withAddress === "passing") return;
-      const health = troubleOf(region, row, rules); // Undefined for a machine that was stopped on purpose.
+      const health = healthOfRow(region, row, rules); // Undefined for a machine that was stopped on purpose.
       if (hasAddressValue(row, rules)) this.#withAddress = health ?? this.#withAddress;
       else if (this.#withoutAddress !== "passing") this.#withoutAddress = health ?? this.#withoutAddress;
     }

@@ -15,7 +15,7 @@ import {
   LEASE_TICKS,
   type RegistrarReport,
   type RegistrarState,
-  reportIn,
+  parseRegistrarReport,
 } from "./registrar-state.js";
 
 /**
@@ -32,7 +32,7 @@ export interface Holders {
   readonly isCoordinator: () => boolean;
 }
 
-export class ClusterLeases {
+export class KubernetesLeases {
   readonly #self: string;
   /** For each source, the number of ticks since its last renewal here, or since its holder was last reachable. */
   readonly #timers = new Map<string, { readonly holder: string; readonly ticks: number }>();
@@ -67,7 +67,7 @@ export class ClusterLeases {
   }
 
   /** Returns the new states of the leases that this agent has to flag or to expire. */
-  due(stored: readonly RegistrarState[], { isCoordinator }: Holders, wallMs: number): RegistrarState[] {
+  statesToWrite(stored: readonly RegistrarState[], { isCoordinator }: Holders, wallMs: number): RegistrarState[] {
     return stored.flatMap((state) => {
       const { source, isLapsed, boot: holder } = state;
       const timer = this.#timers.get(source);
@@ -84,7 +84,7 @@ export class ClusterLeases {
 
 /** Takes an overdue lease to its next stage. Returns undefined while a flagged lease's grace period lasts. */
 function flagOrExpire(state: RegistrarState, overdueSeconds: number, wallMs: number): RegistrarState | undefined {
-  const report = reportIn(state.report);
+  const report = parseRegistrarReport(state.report);
   const flaggedAtMs = report.silentSinceMs;
   if (flaggedAtMs === undefined) return { ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) };
   // The flag's timestamp survives restarts and moves of the lease. This agent's own count limits the wait in case a
@@ -94,6 +94,6 @@ function flagOrExpire(state: RegistrarState, overdueSeconds: number, wallMs: num
 }
 
 /** Whether the lease has expired or is flagged as not renewed. A flagged lease's rows stay healthy until it expires. */
-export function isSilent({ isLapsed, report }: RegistrarState): boolean {
-  return isLapsed || reportIn(report).silentSinceMs !== undefined;
+export function isLeaseOverdue({ isLapsed, report }: RegistrarState): boolean {
+  return isLapsed || parseRegistrarReport(report).silentSinceMs !== undefined;
 }

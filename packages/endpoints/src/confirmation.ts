@@ -15,7 +15,7 @@ import { type Observer, type Peer, PeerTrouble } from "./peer-trouble.js";
  */
 const UNCONFIRMED_SHARE_MAX = 1 / 3;
 
-export class Confirmation {
+export class UnconfirmedWorkerDetector {
   /** The recent history of each peer that has had trouble lately, by node id. Healthy peers have no entry. */
   readonly #troubles = new Map<string, PeerTrouble>();
 

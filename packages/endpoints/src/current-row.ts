@@ -3,12 +3,17 @@
  * Each region keeps one note about the machine's last move there, and the latest note of all decides. These are the
  * notes of a move from iad to fra, from the earliest to the latest:
  *
- *   kept by   note                 the current row is in (`homeOf`)
+ *   kept by   note                 the current row is in (`currentRegionOf`)
  *   iad       "leaving for fra"    iad
  *   iad       "gone to fra"        fra
  *   fra       "here, from iad"     fra
  */
-import { homeOf, isSameLife as isSameMachine, originOf as regionOfCreation, type RegionNote } from "./move-notes.js";
+import {
+  currentRegionOf,
+  areAboutSameMachine as isSameMachine,
+  regionOfCreation,
+  type RegionNote,
+} from "./move-notes.js";
 import type { RegionMachines } from "./region-machines.js";
 import { isLastSurvivingArrival } from "./surviving-arrival.js";
 
@@ -27,7 +32,7 @@ export function isCurrentRow(
   if (ownNote === undefined) return isStillWhereCreated(rowRegion, notes);
 
   const latest = notes.find(({ note }) => isSameMachine(ownNote.note, note));
-  if (latest === undefined || homeOf(latest) === rowRegion) return true;
+  if (latest === undefined || currentRegionOf(latest) === rowRegion) return true;
   // The latest note places the machine elsewhere, so this row is a duplicate. The one exception is a cancelled move
   // after which the other rows were deleted: hiding this row too would leave the machine listed nowhere.
   return isLastSurvivingArrival(ownNote, id, notes, responses);
@@ -35,5 +40,5 @@ export function isCurrentRow(
 
 function isStillWhereCreated(rowRegion: string, notes: readonly RegionNote[]): boolean {
   const latest = notes.find((note) => regionOfCreation(note) === rowRegion);
-  return latest === undefined || homeOf(latest) === rowRegion;
+  return latest === undefined || currentRegionOf(latest) === rowRegion;
 }

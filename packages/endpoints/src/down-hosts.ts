@@ -9,7 +9,7 @@
  */
 import type { HostContact } from "./host-contact.js";
 import type { ObservedHost } from "./host-states.js";
-import { isOnlyOnRoll as isSeenOnlyByRouters } from "./minority.js";
+import { isSeenOnlyByRouters } from "./minority.js";
 import { type Roll, ROLL_CALL } from "./roll-call.js";
 
 /** What this agent knows about its own isolation. */

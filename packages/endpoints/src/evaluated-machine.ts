@@ -6,7 +6,7 @@ import { addressOf, type EndpointRules, isStartedRow } from "./endpoint-rules.js
 import type { EndpointBase } from "./fields.js";
 import type { MachineRow } from "./labels.js";
 import type { LocatedMachine } from "./machine-locations.js";
-import { failedCheck, type Out, type Reason } from "./out.js";
+import { failedCheckOutput, type OutOfService, type Reason } from "./out.js";
 import { assessRow } from "./row-health.js";
 
 export interface EvaluatedMachine {
@@ -22,7 +22,7 @@ export interface EvaluatedMachine {
 /** `out` is what the machine's region reports as out of service. Returns undefined without a valid address. */
 export function evaluateMachine(
   { region, row, hosts }: LocatedMachine,
-  out: Out | undefined,
+  out: OutOfService | undefined,
   rules: EndpointRules,
 ): EvaluatedMachine | undefined {
   const address = addressOf(row, rules);
@@ -38,7 +38,7 @@ export function evaluateMachine(
     health: reason === undefined ? "passing" : "critical",
   };
   const isStarted = isStartedRow(row, rules);
-  return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheck(id, out, row) };
+  return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheckOutput(id, out, row) };
 }
 
 export function isHealthy({ isStarted, reason }: EvaluatedMachine): boolean {

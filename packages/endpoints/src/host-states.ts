@@ -121,12 +121,12 @@ export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presenc
   if (presence !== "up") return presence;
   // A reachable host waits until its name is recorded, and no older host holds that name.
   if (agent.isUnnamed === true) return "waiting";
-  const olderHolder = holderAmong(agent.olderNodes, presences);
+  const olderHolder = nameHolderAmong(agent.olderNodes, presences);
   return olderHolder ? "waiting" : "up";
 }
 
 /** Returns the first of these nodes whose state lets it hold its worker name. */
-export function holderAmong(
+export function nameHolderAmong(
   nodes: readonly string[] = [],
   presences: ReadonlyMap<string, Presence>,
 ): string | undefined {
@@ -134,7 +134,7 @@ export function holderAmong(
 }
 
 /** Whether the agent counts towards majorities. */
-export function votes({ isEnlisted, departure }: AgentSeen, presence: Presence): boolean {
+export function countsTowardsMajority({ isEnlisted, departure }: AgentSeen, presence: Presence): boolean {
   if (!isEnlisted) return false;
   const rule = HOST_STATES[presence].votes;
   return rule === "until-departed" ? departure === undefined : rule === "yes";

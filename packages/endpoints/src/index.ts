@@ -5,10 +5,10 @@
  */
 export { AbsenceTracker, absenceOf, areAutoRemoved, areAllRemoved, type AbsentHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
-export { type AppHealth, CAUSE_TEXTS, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
-export { ClusterLeases, type Holders, isSilent, POD_GRACE_MINUTES } from "./cluster-leases.js";
-export { clusterOfSource, NO_WORKER, rowPrefix, silentPrefixes, sourceOfCluster } from "./lease-coverage.js";
-export { Confirmation } from "./confirmation.js";
+export { type AppHealth, CAUSE_TEXTS, countByHealth, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
+export { KubernetesLeases, type Holders, isLeaseOverdue, POD_GRACE_MINUTES } from "./cluster-leases.js";
+export { clusterOfSource, NO_WORKER, rowPrefix, prefixesWithoutLiveLease, sourceOfCluster } from "./lease-coverage.js";
+export { UnconfirmedWorkerDetector } from "./confirmation.js";
 export type { Peer } from "./peer-trouble.js";
 export { truncateMachines } from "./truncate.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
@@ -24,7 +24,7 @@ export {
 export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
 export type { MachineRow } from "./labels.js";
 export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
-export { reasonFor, troubleOf, whyOut, WORKER_COLUMN } from "./row-health.js";
+export { rowOutOfServiceReason, healthOfRow, explainIfUnhealthy, WORKER_COLUMN } from "./row-health.js";
 export {
   changeBetween,
   changeText,
@@ -58,31 +58,31 @@ export {
   weightOf,
   WEIGHTS,
 } from "./labels.js";
-export { placesOf } from "./machine-locations.js";
+export { locateMachines } from "./machine-locations.js";
 export {
-  homeOf,
-  isOpenHere,
-  isSameLife,
+  currentRegionOf,
+  isUnfinishedArrival,
+  areAboutSameMachine,
   latestFirst,
   type MoveNote,
   type Moves,
   type RegionNote,
-  originOf,
+  regionOfCreation,
   withTrustedCopies,
 } from "./move-notes.js";
 export {
   isFailing,
   type Exclusion,
   type Cause,
-  failedCheck,
+  failedCheckOutput,
   canFailOpen,
-  type Out,
+  type OutOfService,
   REASON_TEXTS,
   type Unconfirmed,
   UNCONFIRMED_TEXTS,
 } from "./out.js";
 export { RegistrarLeases } from "./registrar-leases.js";
-export { type RegistrarReport, type RegistrarState, reportIn } from "./registrar-state.js";
+export { type RegistrarReport, type RegistrarState, parseRegistrarReport } from "./registrar-state.js";
 export { isAmongLapses, UnwrittenLapses } from "./unwritten-lapses.js";
 export {
   couldCoverPods,
@@ -107,7 +107,7 @@ export {
 export {
   type AbsenceRecord,
   isInTransfer,
-  orderedExclusion,
+  administrativeExclusion,
   type OrderDetails,
   type OrderKind,
   type Orders,

@@ -15,7 +15,7 @@ import { type EvaluatedMachine, evaluateMachine, isHealthy } from "./evaluated-m
 import type { EndpointBase } from "./fields.js";
 import type { MachineRow } from "./labels.js";
 import { markLostRegions } from "./lost-regions.js";
-import { placesOf } from "./machine-locations.js";
+import { locateMachines } from "./machine-locations.js";
 import { canFailOpen, type Reason } from "./out.js";
 import type { RegionMachines } from "./region-machines.js";
 
@@ -66,8 +66,8 @@ function evaluateMachines(
 ): EvaluatedMachine[] {
   const outOfServiceByRegion = new Map(regions.map(({ region, out }) => [region, out]));
   const wantedRegions = typeof onlyRegions === "string" ? [onlyRegions] : onlyRegions;
-  // `placesOf` lists each machine once, even while two regions have a row for it during a move.
-  return placesOf(regions)
+  // `locateMachines` lists each machine once, even while two regions have a row for it during a move.
+  return locateMachines(regions)
     .filter(({ region }) => wantedRegions?.includes(region) ?? true)
     .flatMap((machine) => evaluateMachine(machine, outOfServiceByRegion.get(machine.region), rules) ?? []);
 }

@@ -43,7 +43,7 @@ export function rowPrefix(worker: string, source: string): string {
  * given by their row prefixes. The leases of a cluster and of its namespaces overlap after `--namespace` was added or
  * dropped, and one running registrar is enough for a row.
  */
-export function silentPrefixes(
+export function prefixesWithoutLiveLease(
   silent: readonly string[],
   running: readonly string[],
   ids: readonly string[],

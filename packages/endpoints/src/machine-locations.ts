@@ -17,7 +17,7 @@ export interface LocatedMachine {
 }
 
 /** Lists every machine exactly once, with the region in which it counts. The regions' order is kept. */
-export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
+export function locateMachines(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
   const notesById = groupNotesById(regions);
   const machines: LocatedMachine[] = [];
   // First list the regions' own rows. If both iad and fra have the machine's row, the notes decide which row counts.

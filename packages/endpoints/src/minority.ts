@@ -3,7 +3,7 @@
  * isolated. The agent then stops assuming that unreachable (`silent`) hosts are down.
  */
 import { isUpFor } from "@patina/base";
-import { type ObservedHost, votes } from "./host-states.js";
+import { type ObservedHost, countsTowardsMajority } from "./host-states.js";
 import type { Roll } from "./roll-call.js";
 
 interface MajorityCheck {
@@ -16,8 +16,10 @@ interface MajorityCheck {
 export function checkMajority(hosts: readonly ObservedHost[], askRouters: () => Roll | undefined): MajorityCheck {
   // Voters are the hosts that count towards the region's size. An unreachable host stops being a voter once a majority
   // has recorded its departure.
-  const voters = hosts.filter(({ agent, presence }) => votes(agent, presence));
-  const departed = hosts.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
+  const voters = hosts.filter(({ agent, presence }) => countsTowardsMajority(agent, presence));
+  const departed = hosts.filter(
+    ({ agent, presence }) => presence === "silent" && !countsTowardsMajority(agent, presence),
+  );
   // A host that gossip suspects is not up for "work", and so does not count as responding. An isolated agent suspects
   // all its peers before it declares any peer dead, so it notices its isolation in time.
   const responding = voters.filter(({ agent }) => isUpFor("work", agent.state));
@@ -28,12 +30,12 @@ export function checkMajority(hosts: readonly ObservedHost[], askRouters: () => 
   // region. So if the departed hosts could change the result, ask the routers which of those hosts are still running.
   const isAskingRouters = isMinorityAmong(voters.length + departed.length);
   const roll = isAskingRouters ? askRouters() : undefined;
-  const departedButRunning = departed.filter((host) => isOnlyOnRoll(host, roll));
+  const departedButRunning = departed.filter((host) => isSeenOnlyByRouters(host, roll));
   const isMinority = isMinorityAmong(voters.length + departedButRunning.length);
   return { isAskingRouters, roll, isMinority };
 }
 
 /** Whether the host is unreachable from this agent, but has contacted a router. */
-export function isOnlyOnRoll({ agent, presence }: ObservedHost, roll: Roll | undefined): boolean {
+export function isSeenOnlyByRouters({ agent, presence }: ObservedHost, roll: Roll | undefined): boolean {
   return presence === "silent" && roll?.nodes.includes(agent.node) === true;
 }

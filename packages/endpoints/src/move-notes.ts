@@ -69,22 +69,22 @@ export function latestFirst(a: RegionNote, b: RegionNote): number {
 }
 
 /** Returns the region whose row counts, given the machine's latest note. */
-export function homeOf({ region: storedIn, note }: RegionNote): string {
+export function currentRegionOf({ region: storedIn, note }: RegionNote): string {
   return note.state === "gone" ? note.region : storedIn;
 }
 
 /** Whether the machine has arrived in the region that stores the note, and the move is still open. */
-export function isOpenHere({ note }: RegionNote): boolean {
+export function isUnfinishedArrival({ note }: RegionNote): boolean {
   return note.state === "here" && note.open === true;
 }
 
 /** Whether two notes with the same machine id are about the same machine. */
-export function isSameLife(a: MoveNote, b: MoveNote): boolean {
+export function areAboutSameMachine(a: MoveNote, b: MoveNote): boolean {
   return a.life === undefined || b.life === undefined || a.life === b.life;
 }
 
 /** Returns the machine's first region. Earlier releases omit `origin`, which can be inferred only for a first move. */
-export function originOf({ region: storedIn, note }: RegionNote): string | undefined {
+export function regionOfCreation({ region: storedIn, note }: RegionNote): string | undefined {
   const isFirstMoveOfEarlierRelease = note.life === undefined && note.number <= 1;
   if (!isFirstMoveOfEarlierRelease) return note.origin;
   // If the first move went from iad to fra, the result is iad. fra's `here` note names iad, and iad stores any other.

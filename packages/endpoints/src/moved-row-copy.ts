@@ -3,7 +3,7 @@
  * from iad and an old one from fra, so that neither has the machine's row. For this case, iad's response has a note,
  * "gone to fra", with a copy of the row. This file decides whether to list that copy.
  */
-import { isSameLife as isSameMachine, type RegionNote } from "./move-notes.js";
+import { areAboutSameMachine as isSameMachine, type RegionNote } from "./move-notes.js";
 import type { RegionMachines } from "./region-machines.js";
 import { hasRow } from "./surviving-arrival.js";
 

@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { defaultEndpointRules as rules, machineIdOf } from "./endpoint-rules.js";
 import { listMachines } from "./judge.js";
 import type { RegionMachines } from "./region-machines.js";
-import { whyOut } from "./row-health.js";
-import { type Out, reasonOf } from "./out.js";
+import { explainIfUnhealthy } from "./row-health.js";
+import { type OutOfService, outOfServiceReason } from "./out.js";
 
 const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };
-const region = (out: Out, isDown = false): RegionMachines => {
+const region = (out: OutOfService, isDown = false): RegionMachines => {
   return { region: "iad", instances: [row], hosts: { worker: isDown ? { w: "dead" } : {} }, out };
 };
 const used = (...regions: RegionMachines[]): string[] =>
@@ -38,7 +38,7 @@ test("a silent registrar concerns only its own rows", () => {
 test("a lease does not cover the rows of another worker whose name has a slash", () => {
   const prefixes = ["a/b/", "a/b/c/"];
   const reason = (worker: string, prefix: string) =>
-    reasonOf({ id: "a/b/c/1", worker, isWorkerDown: false }, { registrars: [prefix] });
+    outOfServiceReason({ id: "a/b/c/1", worker, isWorkerDown: false }, { registrars: [prefix] });
   expect(prefixes.map((prefix) => reason("a", prefix))).toEqual(["registrar-down", undefined]);
   expect(prefixes.map((prefix) => reason("a/b", prefix))).toEqual([undefined, "registrar-down"]);
 });
@@ -46,11 +46,11 @@ test("a lease does not cover the rows of another worker whose name has a slash",
 test("each machine that does not pass has a reason", () => {
   const stopped = { ...row, state: "stopped" };
   expect([
-    whyOut(region({}), row, rules),
-    whyOut(region({ workers: { w: "drained" } }, true), row, rules),
-    whyOut(region({}), stopped, rules),
-    whyOut(region({ checks: { [row.id]: "GET /health: 503" } }), stopped, rules),
-    whyOut(region({}), { ...row, address: "" }, rules),
+    explainIfUnhealthy(region({}), row, rules),
+    explainIfUnhealthy(region({ workers: { w: "drained" } }, true), row, rules),
+    explainIfUnhealthy(region({}), stopped, rules),
+    explainIfUnhealthy(region({ checks: { [row.id]: "GET /health: 503" } }), stopped, rules),
+    explainIfUnhealthy(region({}), { ...row, address: "" }, rules),
   ]).toEqual([
     undefined,
     "its worker is drained",

@@ -1,7 +1,7 @@
 /**
  * Defines the reasons why a machine gets no traffic although its row says that it is started, such as a drained worker.
  * A region sends these facts with an app's rows, in the field `out` (for "out of service"), together with the output of
- * failed health checks. `reasonOf` finds the reason that applies to one machine.
+ * failed health checks. `outOfServiceReason` finds the reason that applies to one machine.
  */
 import { hasFailingTag, type MachineRow } from "./labels.js";
 
@@ -21,7 +21,7 @@ export const UNCONFIRMED_TEXTS: Readonly<Record<Unconfirmed, string>> = {
  * What a region reports about the machines in one response. Omitted if there is nothing to report, and by agents of an
  * earlier release.
  */
-export interface Out {
+export interface OutOfService {
   /** The whole region is drained. */
   readonly drained?: true;
   readonly workers?: Readonly<Record<string, Exclusion>>;
@@ -82,7 +82,10 @@ export interface MachineOnWorker {
  * Returns the first reason that applies, or undefined if nothing is wrong with the machine's worker, registrar or
  * region.
  */
-export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out | undefined): Reason | undefined {
+export function outOfServiceReason(
+  { id, worker, isWorkerDown }: MachineOnWorker,
+  out: OutOfService | undefined,
+): Reason | undefined {
   if (worker !== undefined && out?.workers !== undefined && Object.hasOwn(out.workers, worker))
     return out.workers[worker];
   if (out?.drained === true) return "region-drained";
@@ -115,14 +118,14 @@ export function canFailOpen(reason: Reason | undefined): boolean {
  * The output of the failed check for which a registrar has stopped this machine. A region reports only a limited number
  * of outputs, but every such row has the failing tag.
  */
-export function failedCheck(id: string, out: Out | undefined, row: MachineRow): string | undefined {
+export function failedCheckOutput(id: string, out: OutOfService | undefined, row: MachineRow): string | undefined {
   if (out?.checks !== undefined && Object.hasOwn(out.checks, id)) return out.checks[id];
   return hasFailingTag(row) ? "it does not pass its checks" : undefined;
 }
 
 /**
  * Whether a stopped machine is failing a check, rather than stopped on purpose or in maintenance. `check` comes from
- * `failedCheck`.
+ * `failedCheckOutput`.
  */
 export function isFailing(check: string | undefined): boolean {
   return check !== undefined && !check.startsWith("maintenance");

@@ -4,7 +4,7 @@
  */
 import type { MachineRow } from "./labels.js";
 import type { Moves } from "./move-notes.js";
-import type { Out } from "./out.js";
+import type { OutOfService } from "./out.js";
 
 /** The fields of a region's response from which an endpoint list is built. */
 export interface RegionMachines {
@@ -15,7 +15,7 @@ export interface RegionMachines {
   /** Notes about machines that have moved to or from another region. */
   readonly moves?: Moves;
   /** What is out of service, such as drained workers and expired leases. */
-  readonly out?: Out;
+  readonly out?: OutOfService;
   /** Missing for a live region. */
   readonly contact?: Contact;
   /** How far this report may be out of date. */

@@ -16,43 +16,43 @@ function tick(leases: RegistrarLeases, count: number): RegistrarLeases {
 
 test("a registrar costs one write when it starts, none while it runs, and one when it falls silent", () => {
   const leases = new RegistrarLeases("b1");
-  expect(leases.due([])).toEqual([]);
+  expect(leases.statesToWrite([])).toEqual([]);
   leases.renew("file", WELL);
-  expect(leases.due([])).toEqual([running]);
+  expect(leases.statesToWrite([])).toEqual([running]);
   for (let n = 0; n < 100; n++) {
-    expect(tick(leases, LEASE_TICKS).due([running])).toEqual([]);
+    expect(tick(leases, LEASE_TICKS).statesToWrite([running])).toEqual([]);
     leases.renew("file", WELL);
   }
-  expect(tick(leases, LEASE_TICKS + 1).due([running])).toEqual([lapsed]);
-  expect(tick(leases, 100).due([lapsed])).toEqual([]);
+  expect(tick(leases, LEASE_TICKS + 1).statesToWrite([running])).toEqual([lapsed]);
+  expect(tick(leases, 100).statesToWrite([lapsed])).toEqual([]);
   leases.renew("file", WELL);
-  expect(leases.due([lapsed])).toEqual([running]);
+  expect(leases.statesToWrite([lapsed])).toEqual([running]);
 });
 
 test("a new failure is written", () => {
   const [leases, report] = [new RegistrarLeases("b1"), { failing: { m: "503" }, problems: [] }];
   leases.renew("file", report);
-  expect(leases.due([running])).toEqual([{ ...running, report: JSON.stringify(report) }]);
+  expect(leases.statesToWrite([running])).toEqual([{ ...running, report: JSON.stringify(report) }]);
 });
 
 test("after a restart of the agent a running registrar has time to return, and a silent one stays silent", () => {
-  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS).due([running])).toEqual([]);
-  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS + 1).due([running])).toEqual([lapsed]);
-  expect(new RegistrarLeases("b1").due([lapsed])).toEqual([]);
+  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS).statesToWrite([running])).toEqual([]);
+  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS + 1).statesToWrite([running])).toEqual([lapsed]);
+  expect(new RegistrarLeases("b1").statesToWrite([lapsed])).toEqual([]);
 });
 
 test("after a reboot a registrar is silent at once", () => {
-  expect(new RegistrarLeases("b2").due([running])).toEqual([lapsed]);
+  expect(new RegistrarLeases("b2").statesToWrite([running])).toEqual([lapsed]);
 });
 
 test("a lapse on a full disk is told, and written only if it outlasts the disk's return by a lease's time", () => {
   const leases = new RegistrarLeases("b1");
-  expect(leases.unwritten([running])).toEqual({ leases: 0, isPartial: true });
+  expect(leases.unwrittenLapseMask([running])).toEqual({ leases: 0, isPartial: true });
   for (let n = 0; n <= LEASE_TICKS; n++) leases.tick(true);
-  expect(tick(leases, LEASE_TICKS).due([running])).toEqual([]);
-  expect(leases.unwritten([running])).toEqual({ leases: 0b10, isPartial: false });
-  expect(tick(leases, 1).due([running])).toEqual([lapsed]);
-  expect(leases.unwritten([lapsed])).toEqual({ leases: 0, isPartial: false });
+  expect(tick(leases, LEASE_TICKS).statesToWrite([running])).toEqual([]);
+  expect(leases.unwrittenLapseMask([running])).toEqual({ leases: 0b10, isPartial: false });
+  expect(tick(leases, 1).statesToWrite([running])).toEqual([lapsed]);
+  expect(leases.unwrittenLapseMask([lapsed])).toEqual({ leases: 0, isPartial: false });
 });
 
 test("an unwritten lapse counts for its own sources after a moment, unless more than half of the hosts report one", () => {
@@ -73,16 +73,16 @@ const [a, b] = [
 test("on a full disk, the lapse of schedulers is told only when none of them is left", () => {
   const leases = new RegistrarLeases("b1");
   for (let n = 0; n <= LEASE_TICKS; n++) leases.tick(true);
-  expect(leases.unwritten([a, b]).leases).toBe(0b1000);
+  expect(leases.unwrittenLapseMask([a, b]).leases).toBe(0b1000);
   leases.renew("b", WELL);
-  expect(leases.unwritten([a, b]).leases).toBe(0);
+  expect(leases.unwrittenLapseMask([a, b]).leases).toBe(0);
   // It is still told while it is being written.
-  expect(tick(leases, LEASE_TICKS + 1).due([a, b])).toHaveLength(2);
-  expect(leases.unwritten([a, b]).leases).toBe(0b1000);
+  expect(tick(leases, LEASE_TICKS + 1).statesToWrite([a, b])).toHaveLength(2);
+  expect(leases.unwrittenLapseMask([a, b]).leases).toBe(0b1000);
 });
 
 test("a scheduler's lapse that the disk takes is not told", () => {
-  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS + 1).unwritten([a]).leases).toBe(0);
+  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS + 1).unwrittenLapseMask([a]).leases).toBe(0);
 });
 
 test("the bit of the schedulers concerns no registrar, and the reverse", () => {
@@ -98,9 +98,9 @@ test("the bit of the schedulers concerns no registrar, and the reverse", () => {
 
 test("a scheduler's lease that the region has dropped returns as expired, unless it was released", () => {
   const leases = new RegistrarLeases("b2", [a]);
-  expect(leases.due([])).toMatchObject([{ source: "a", isLapsed: true }]);
+  expect(leases.statesToWrite([])).toMatchObject([{ source: "a", isLapsed: true }]);
   leases.forget("a");
-  expect(leases.due([])).toEqual([]);
+  expect(leases.statesToWrite([])).toEqual([]);
 });
 
 test("only the leases of a worker named like the ids of pods could cover pods", () => {

@@ -42,7 +42,7 @@ export class RegistrarLeases {
   }
 
   /** Returns the lease states that should be written now. */
-  due(stored: readonly RegistrarState[]): RegistrarState[] {
+  statesToWrite(stored: readonly RegistrarState[]): RegistrarState[] {
     const changed = this.#unwrittenStates(stored);
     return this.mayWriteLapses ? changed : changed.filter(({ isLapsed }) => !isLapsed);
   }
@@ -60,7 +60,7 @@ export class RegistrarLeases {
    * learn of a lapse even if this disk is full. `isPartial` means that the mask may be incomplete: the agent has just
    * started, and is still waiting for some registrars to reconnect.
    */
-  unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
+  unwrittenLapseMask(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const lapses = this.#unwrittenStates(stored).filter(({ isLapsed }) => isLapsed);
     const lapsedSources = lapses.map(({ source }) => source);
     // Each built-in registrar has its own bit. Schedulers share one, which is set only soon after a disk failure.

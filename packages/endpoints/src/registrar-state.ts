@@ -33,7 +33,7 @@ export interface RegistrarReport {
 }
 
 /** Parses `RegistrarState.report`, which is empty if the registrar has sent none. */
-export function reportIn(text: string): RegistrarReport {
+export function parseRegistrarReport(text: string): RegistrarReport {
   return { failing: {}, problems: [], ...(JSON.parse(text || "{}") as Partial<RegistrarReport>) };
 }
 

@@ -16,7 +16,15 @@ import {
   readColumn,
 } from "./endpoint-rules.js";
 import type { MachineRow } from "./labels.js";
-import { type Cause, failedCheck, isFailing, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
+import {
+  type Cause,
+  failedCheckOutput,
+  isFailing,
+  type OutOfService,
+  type Reason,
+  REASON_TEXTS,
+  outOfServiceReason,
+} from "./out.js";
 import type { DownWorkers, RegionMachines } from "./region-machines.js";
 
 /** The column that names the worker in tables that do not say which one does. */
@@ -32,17 +40,17 @@ interface RowAssessment {
 export function assessRow(
   row: MachineRow,
   hosts: DownWorkers | undefined,
-  out: Out | undefined,
+  out: OutOfService | undefined,
   rules: EndpointRules,
 ): RowAssessment {
   const id = machineIdOf(row, rules);
   const column = workerColumnOf(row, hosts);
   if (column === undefined) {
-    return { id, worker: undefined, reason: reasonOf({ id, worker: undefined, isWorkerDown: false }, out) };
+    return { id, worker: undefined, reason: outOfServiceReason({ id, worker: undefined, isWorkerDown: false }, out) };
   }
   const worker = String(row[column]);
   const isWorkerDown = Object.hasOwn(hosts?.[column] ?? {}, worker);
-  return { id, worker, reason: reasonOf({ id, worker, isWorkerDown }, out) };
+  return { id, worker, reason: outOfServiceReason({ id, worker, isWorkerDown }, out) };
 }
 
 /**
@@ -55,18 +63,22 @@ function workerColumnOf(row: MachineRow, downByColumn: DownWorkers | undefined):
 }
 
 /** Why the row's worker, registrar or region makes it unhealthy, whatever the row's own state is. */
-export function reasonFor(region: RegionMachines, row: MachineRow, rules = defaultEndpointRules): Reason | undefined {
+export function rowOutOfServiceReason(
+  region: RegionMachines,
+  row: MachineRow,
+  rules = defaultEndpointRules,
+): Reason | undefined {
   return assessRow(row, region.hosts, region.out, rules).reason;
 }
 
 /** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */
-export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
+export function explainIfUnhealthy(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
   // The rules list the column values that a started machine must have, such as `state = started`.
   const unmetColumn = firstUnmetColumn(row, rules);
   if (unmetColumn !== undefined) {
     // The machine is not started. Without a failed check to quote, the text is like "its state is stopped".
-    return failedCheck(id, region.out, row) ?? `its ${unmetColumn} is ${String(readColumn(row, unmetColumn))}`;
+    return failedCheckOutput(id, region.out, row) ?? `its ${unmetColumn} is ${String(readColumn(row, unmetColumn))}`;
   }
   if (reason !== undefined) return REASON_TEXTS[reason];
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
@@ -76,7 +88,7 @@ export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointR
  * Returns `passing` for a healthy row, and otherwise the cause. Returns undefined for a row that is not meant to serve,
  * such as a stopped machine. A started row without an address is healthy, because a batch job needs none.
  */
-export function troubleOf(
+export function healthOfRow(
   region: RegionMachines,
   row: MachineRow,
   rules: EndpointRules,
@@ -84,7 +96,7 @@ export function troubleOf(
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
   if (!isStartedRow(row, rules)) {
     // A registrar marks a machine as stopped if it fails a check or is in maintenance. Only the former is trouble.
-    const wasStoppedByCheck = isFailing(failedCheck(id, region.out, row));
+    const wasStoppedByCheck = isFailing(failedCheckOutput(id, region.out, row));
     if (!wasStoppedByCheck) return undefined;
     return reason ?? "failed-check";
   }

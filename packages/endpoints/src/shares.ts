@@ -7,7 +7,7 @@
  * machines for that calculation, and converts the resulting seats to shares.
  */
 import type { ListedMachine } from "./judge.js";
-import type { Out } from "./out.js";
+import type { OutOfService } from "./out.js";
 import { currentCapacity, fullSize } from "./region-capacity.js";
 import type { Contact } from "./region-machines.js";
 import { assignSeats, type Candidate } from "./seats.js";
@@ -26,7 +26,7 @@ export interface SteeredRegion {
   /** The more distant regions that the client prefers while this region is lost or on standby. */
   readonly nearerThan: readonly string[];
   /** What the region reports as out of service. Only its list of long-unreachable workers is read here. */
-  readonly out?: Out | undefined;
+  readonly out?: OutOfService | undefined;
   /**
    * The machines that the client selects. Evaluate the app's health first, and only then filter by tag. In the other
    * order, an unreachable former primary could be the only machine with the tag `primary`. The app would seem to have

@@ -9,7 +9,7 @@
  *
  * The latest note now points to iad, which has no row. fra's row is listed instead, since it may be a running machine.
  */
-import { isOpenHere, isSameLife, type RegionNote } from "./move-notes.js";
+import { isUnfinishedArrival, areAboutSameMachine, type RegionNote } from "./move-notes.js";
 import type { RegionMachines } from "./region-machines.js";
 
 /**
@@ -22,18 +22,18 @@ export function isLastSurvivingArrival(
   notesLatestFirst: readonly RegionNote[],
   regions: readonly RegionMachines[],
 ): boolean {
-  // `isOpenHere` is true for an "arrived here" note whose move is unfinished.
-  if (!isOpenHere(rowNote)) return false;
-  // An id can be reused, so `isSameLife` skips the notes about other machines with this id.
+  // `isUnfinishedArrival` is true for an "arrived here" note whose move is unfinished.
+  if (!isUnfinishedArrival(rowNote)) return false;
+  // An id can be reused, so `areAboutSameMachine` skips the notes about other machines with this id.
   const laterNotes = notesLatestFirst
     .slice(0, notesLatestFirst.indexOf(rowNote))
-    .filter((it) => isSameLife(rowNote.note, it.note));
+    .filter((it) => areAboutSameMachine(rowNote.note, it.note));
   return laterNotes.every((later) => hasArrivedButHasNoRow(later, id, regions));
 }
 
 /** Whether the note says "arrived here", but the region that stores the note has no row, like iad after step 3. */
 function hasArrivedButHasNoRow(regionNote: RegionNote, id: string, regions: readonly RegionMachines[]): boolean {
-  if (!isOpenHere(regionNote)) return false;
+  if (!isUnfinishedArrival(regionNote)) return false;
   const response = regions.find(({ region }) => region === regionNote.region);
   return !hasRow(response, id);
 }

@@ -78,7 +78,7 @@ test("an evicted worker that returns stays down until its changes have arrived, 
   expect(downAt(0, b({}))).toEqual([]); // A new host has no old rows.
   expect(downAt(1, b({ state: "dead" }))).toEqual(["B dead"]);
   expect([downAt(2, b({})), downAt(3, b({ isEnlisted: true }))]).toEqual([["B dead"], ["B dead"]]);
-  expect([health.isWaiting, health.absenceOf("b")]).toEqual([true, undefined]);
+  expect([health.mayChangeWithTime, health.absenceOf("b")]).toEqual([true, undefined]);
   expect([downAt(4, b({ isBehind: false })), downAt(5, b({}))]).toEqual([[], []]);
 });
 

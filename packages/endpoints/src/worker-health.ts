@@ -3,7 +3,14 @@
  * Each host runs one agent, with a unique node id and a worker name such as `iad-3`, which a replacement may reuse.
  */
 import { HostPresences } from "./host-presences.js";
-import { type AgentSeen, holderAmong, HOST_STATES, type HostState, type ObservedHost, stateOf } from "./host-states.js";
+import {
+  type AgentSeen,
+  nameHolderAmong,
+  HOST_STATES,
+  type HostState,
+  type ObservedHost,
+  stateOf,
+} from "./host-states.js";
 import type { Roll } from "./roll-call.js";
 import { type Absence, findDownWorkers, isAbsenceRecorded, type WorkersDown } from "./worker-absence.js";
 
@@ -57,7 +64,7 @@ export class WorkerHealth {
   }
 
   /** The nodes that are definitely down. The agent saves this list for its next run. */
-  get surelySilent(): readonly string[] {
+  get definitelyDownNodes(): readonly string[] {
     return this.#presences.definitelyDown.list();
   }
 
@@ -74,7 +81,7 @@ export class WorkerHealth {
   /**
    * Whether the result may change with time alone, because a host is in a grace period or the routers are being asked.
    */
-  get isWaiting(): boolean {
+  get mayChangeWithTime(): boolean {
     return this.#presences.mayChangeWithTime;
   }
 
@@ -84,8 +91,8 @@ export class WorkerHealth {
   }
 
   /** Returns the first of these nodes whose state lets it hold its worker name. */
-  holderAmong(nodes: readonly string[]): string | undefined {
-    return holderAmong(nodes, this.#presences.byNode);
+  nameHolderAmong(nodes: readonly string[]): string | undefined {
+    return nameHolderAmong(nodes, this.#presences.byNode);
   }
 
   /** Returns the node's absence, or undefined unless its presence is `silent`, `stopped` or `gone`. */

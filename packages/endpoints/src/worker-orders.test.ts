@@ -1,18 +1,18 @@
 /** What follows from drains and removals. */
 import { expect, test } from "vitest";
-import { orderedExclusion, replacedNodes } from "./worker-orders.js";
+import { administrativeExclusion, replacedNodes } from "./worker-orders.js";
 
 const order = <T>(detail: T) => ({ detail, atMs: 0 });
 
 test("a removal holds for the hosts that had the name, and not for a new one", () => {
   const removal = order(["a", "b"]);
-  expect([[], ["a"], ["a", "b"], ["a", "c"]].map((nodes) => orderedExclusion({ removal }, nodes))).toEqual([
+  expect([[], ["a"], ["a", "b"], ["a", "c"]].map((nodes) => administrativeExclusion({ removal }, nodes))).toEqual([
     "removed",
     "removed",
     "removed",
     undefined,
   ]);
-  expect(orderedExclusion({ removal, drain: order(undefined) }, ["c"])).toBe("drained");
+  expect(administrativeExclusion({ removal, drain: order(undefined) }, ["c"])).toBe("drained");
 });
 
 test("a removed node speaks for its name until a new host takes it", () => {

@@ -60,7 +60,7 @@ export type Orders = { readonly [Kind in OrderKind]?: { readonly detail: OrderDe
  * Returns why the orders exclude a worker's machines, if they do. `nodes` are the nodes with the worker's name. A
  * removal does not apply to a new host with that name, which autoscaling may start at any time.
  */
-export function orderedExclusion(orders: Orders, nodes: readonly string[]): Exclusion | undefined {
+export function administrativeExclusion(orders: Orders, nodes: readonly string[]): Exclusion | undefined {
   const { removal, drain, shutdown } = orders;
   if (removal !== undefined && nodes.every((node) => removedNodes(orders).includes(node))) return "removed";
   if (drain !== undefined) return "drained";

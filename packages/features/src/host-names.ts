@@ -3,13 +3,13 @@
  * Names are resolved with this host's own resolver. For a name such as `db1.example.com`:
  *
  * 1. The first call of `addressesOf` returns no addresses, and queues a lookup. Apps take turns in that queue.
- * 2. The response that needs the name waits for `firstLookups`, for at most a second.
+ * 2. The response that needs the name waits for `pendingFirstLookups`, for at most a second.
  * 3. Later calls return the cached addresses, and queue a background lookup once these are `keepMs` old. If the
  *    resolver fails, the name keeps its last addresses.
  */
 import { lookup } from "node:dns/promises";
 import { FairShares } from "@patina/base";
-import { type Job, LookupTurns } from "./lookup-turns.js";
+import { type Job, LookupScheduler } from "./lookup-turns.js";
 import type { AddressRewriter } from "./own-name.js";
 
 /** Tells the lookup queue which app a lookup is for, and how to prioritise it. */
@@ -36,7 +36,7 @@ const ADDRESSES_MAX = 16;
 const NO_APP = "";
 const NONE: readonly string[] = [];
 /** All features of a process share the system's resolver. */
-const SYSTEM_SCHEDULER = new LookupTurns();
+const SYSTEM_SCHEDULER = new LookupScheduler();
 
 interface CachedHost extends Job {
   readonly name: string;
@@ -70,17 +70,17 @@ export class HostNames {
   readonly #hosts = new Map<string, CachedHost>();
   /** Charges each name to an app (its "payer"), so that one app cannot fill the cache. */
   readonly #hostsByApp = new FairShares<CachedHost>();
-  readonly #scheduler: LookupTurns;
+  readonly #scheduler: LookupScheduler;
   #edition = 0;
 
   constructor(options: HostNamesOptions) {
     this.#options = options;
     this.#lookup = options.lookup ?? (async (name) => lookup(name, { all: true }));
-    this.#scheduler = options.lookup === undefined ? SYSTEM_SCHEDULER : new LookupTurns();
+    this.#scheduler = options.lookup === undefined ? SYSTEM_SCHEDULER : new LookupScheduler();
   }
 
   /** A counter that increases whenever any name's addresses change. */
-  get edition(): number {
+  get changeCount(): number {
     return this.#edition;
   }
 
@@ -109,7 +109,7 @@ export class HostNames {
   /**
    * Resolves once the first lookup of each name has finished or timed out. Undefined if there is nothing to wait for.
    */
-  firstLookups(names: readonly string[]): Promise<unknown> | undefined {
+  pendingFirstLookups(names: readonly string[]): Promise<unknown> | undefined {
     const awaited = names.flatMap((name) => this.#hosts.get(name)?.firstWait?.ended ?? []);
     return awaited.length === 0 ? undefined : Promise.all(awaited);
   }

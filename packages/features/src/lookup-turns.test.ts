@@ -1,9 +1,9 @@
 /** Whose lookups run while others time out. */
 import { expect, test } from "vitest";
-import { LookupTurns } from "./lookup-turns.js";
+import { LookupScheduler } from "./lookup-turns.js";
 
 test("apps whose lookups time out have one place together, and take turns at it", async () => {
-  const turns = new LookupTurns();
+  const turns = new LookupScheduler();
   const running = new Map<string, () => void>();
   const add = (app: string, name: string): void => {
     const job = {

@@ -24,7 +24,7 @@ interface Queue {
   wasSlow: boolean;
 }
 
-export class LookupTurns {
+export class LookupScheduler {
   /** The queue of each app that has a waiting or running lookup. An app moves to the end after its turn. */
   readonly #queues = new Map<string, Queue>();
   /**

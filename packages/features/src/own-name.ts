@@ -6,7 +6,7 @@
 import { isIP } from "node:net";
 import { hostname } from "node:os";
 import type { Daemon } from "@patina/daemon";
-import { addressIn, isLoopback, OwnAddresses } from "@patina/system";
+import { tryParseAddress, isLoopback, OwnAddresses } from "@patina/system";
 
 /** Takes the addresses that the resolver has given for a name, and returns those to hand out. */
 export type AddressRewriter = (name: string, addresses: readonly string[]) => Promise<readonly string[]>;
@@ -17,9 +17,9 @@ export type AddressRewriter = (name: string, addresses: readonly string[]) => Pr
  */
 const DEBIAN_HOSTNAME_ADDRESS = "127.0.1.1";
 
-export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): AddressRewriter {
+export function createLoopbackRewriter(daemon: Pick<Daemon, "config" | "members">): AddressRewriter {
   const { address, advertise = address } = daemon.config.gossip;
-  const [listening = "", advertised = ""] = [address, advertise].map((it) => addressIn(it)?.host.toLowerCase());
+  const [listening = "", advertised = ""] = [address, advertise].map((it) => tryParseAddress(it)?.host.toLowerCase());
   // Change nothing if the fleet runs on loopback, since it has no other hosts. The same goes for an agent that listens
   // on a host name, since it listens on whatever address that name resolves to.
   const runsOnLoopback = isLoopback(listening) || isLoopback(advertised);

@@ -43,7 +43,7 @@ export class AntiEntropy {
    * Counts a round, and returns whether to skip it because the cluster has been idle for a long time. `hasNews` ends
    * the idle period, for example after a new version or a difference from a peer.
    */
-  skipsRound(hasNews: boolean): boolean {
+  countRoundAndCheckSkip(hasNews: boolean): boolean {
     const { quietAfterRounds, quietRoundsPerSync } = this.#config;
     const isQuiet = !hasNews && this.#round === undefined;
     this.#quietRounds = isQuiet ? this.#quietRounds + 1 : 0;
@@ -65,12 +65,12 @@ export class AntiEntropy {
     const [leastRecentPeer] = connected.toSorted((a, b) => this.#lastTried(a) - this.#lastTried(b));
     const randomPeer = this.#rng.pick(connected.filter((it) => !this.#silentPeers.has(it)));
     const peer = this.#rng.chance(0.5) ? (randomPeer ?? leastRecentPeer) : leastRecentPeer;
-    if (peer !== undefined) this.begin(peer, now);
+    if (peer !== undefined) this.beginRoundWith(peer, now);
     return peer;
   }
 
   /** Starts a round. It is also called out of turn, for a peer that has just connected or has more to send. */
-  begin(peer: NodeId, now: Now): void {
+  beginRoundWith(peer: NodeId, now: Now): void {
     this.#triedMs.set(peer, now.monotonicMs);
     const isAwaited = !this.#silentPeers.has(peer);
     this.#round = isAwaited ? { peer, untilMs: now.monotonicMs + this.#config.syncTimeoutMs } : undefined;
@@ -94,7 +94,7 @@ export class AntiEntropy {
   }
 
   /** The origin's versions that are still expected, and which a new request to `peerToAsk` should leave out. */
-  requested(origin: OriginId, now: Now, peerToAsk?: NodeId): Ranges {
+  expectedVersions(origin: OriginId, now: Now, peerToAsk?: NodeId): Ranges {
     return this.#openRequests.expectedVersions(origin, now, peerToAsk);
   }
 

@@ -17,7 +17,7 @@ import { describe, expect, test } from "vitest";
 import { AntiEntropy } from "./anti-entropy.js";
 import { Broadcast, packChanges } from "./broadcast.js";
 import { testGossipConfig as config } from "./config.js";
-import { hasVersionsBeyond, needFrom } from "./need.js";
+import { hasVersionsBeyond, versionsToRequest } from "./need.js";
 
 const ranges = fc
   .array(fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(6)), { maxLength: 5 })
@@ -39,7 +39,7 @@ describe("missing versions", () => {
     fc.assert(
       fc.property(holdings, holdings, holdings, fc.integer({ min: 1, max: 30 }), (mine, theirs, coming, max) => {
         const skip = (origin: OriginId): Ranges => of(coming, origin);
-        const need = needFrom(mine, theirs, max, skip);
+        const need = versionsToRequest(mine, theirs, max, skip);
         let all = 0;
         for (const origin of ["a", "b", "c"]) {
           const wanted = need.filter((it) => it.origin === origin);
@@ -60,7 +60,7 @@ describe("missing versions", () => {
     fc.assert(
       fc.property(holdings, holdings, (left, right) => {
         for (let round = 0; round < 200; round++) {
-          const [toLeft, toRight] = [needFrom(left, right, 7, none), needFrom(right, left, 7, none)];
+          const [toLeft, toRight] = [versionsToRequest(left, right, 7, none), versionsToRequest(right, left, 7, none)];
           expect(hasVersionsBeyond(right, left)).toBe(toLeft.length > 0);
           if (toLeft.length + toRight.length === 0) break;
           for (const [side, got] of [
@@ -79,7 +79,7 @@ describe("missing versions", () => {
 
   test("handles a version vector up to the greatest version as cheaply as any other", () => {
     const theirs = new Map([["a", { head: Number.MAX_SAFE_INTEGER - 1, gaps: Ranges.empty }]]);
-    expect(needFrom(new Map(), theirs, 5, none)).toEqual([{ origin: "a", versions: Ranges.of(1, 5) }]);
+    expect(versionsToRequest(new Map(), theirs, 5, none)).toEqual([{ origin: "a", versions: Ranges.of(1, 5) }]);
     expect(hasVersionsBeyond(theirs, new Map())).toBe(true);
   });
 });
@@ -174,7 +174,7 @@ describe("anti-entropy", () => {
 
   test("ends a round when its peer answers or disconnects, but not when another peer answers", () => {
     const it = antiEntropy();
-    it.begin("p1", at(10_000));
+    it.beginRoundWith("p1", at(10_000));
     it.onAnswer("p2", at(10_000));
     expect(it.pickPeer(peers, at(10_001))).toBeUndefined();
     it.onAnswer("p1", at(10_001));
@@ -236,14 +236,14 @@ describe("anti-entropy", () => {
       it.noteRequested(peer, [{ origin: "a", versions: Ranges.of(low, high) }], at(ms), config.wantTimeoutMs);
     ask("p1", 1, 5, 0);
     ask("p2", 6, 9, 1000);
-    expect(it.requested("a", at(1000)).toString()).toBe("1-9");
-    expect(it.requested("a", at(config.wantTimeoutMs)).toString()).toBe("6-9");
-    expect(it.requested("b", at(0)).isEmpty).toBe(true);
+    expect(it.expectedVersions("a", at(1000)).toString()).toBe("1-9");
+    expect(it.expectedVersions("a", at(config.wantTimeoutMs)).toString()).toBe("6-9");
+    expect(it.expectedVersions("b", at(0)).isEmpty).toBe(true);
     ask("p3", 20, 20, 1000);
     it.onRepaired("p2");
-    expect(it.requested("a", at(1000)).toString()).toBe("1-5,20");
+    expect(it.expectedVersions("a", at(1000)).toString()).toBe("1-5,20");
     it.forgetPeer("p3");
-    expect(it.requested("a", at(1000)).toString()).toBe("1-5");
+    expect(it.expectedVersions("a", at(1000)).toString()).toBe("1-5");
   });
 
   test("closes only the oldest request when a peer has answered", () => {
@@ -251,20 +251,20 @@ describe("anti-entropy", () => {
     it.noteRequested("p1", [{ origin: "o1", versions: Ranges.of(1, 5) }], at(0), 500);
     it.noteRequested("p1", [{ origin: "o1", versions: Ranges.of(6, 9) }], at(1), 500);
     it.onRepaired("p1");
-    expect(it.requested("o1", at(2)).toString()).toBe(Ranges.of(6, 9).toString());
+    expect(it.expectedVersions("o1", at(2)).toString()).toBe(Ranges.of(6, 9).toString());
     it.onRepaired("p1");
-    expect(it.requested("o1", at(2)).isEmpty).toBe(true);
+    expect(it.expectedVersions("o1", at(2)).isEmpty).toBe(true);
   });
 
   test("does not repeat a late request to the same peer, but may ask another", () => {
     const it = antiEntropy();
     it.noteRequested("p1", [{ origin: "o1", versions: Ranges.of(1, 5) }], at(0), 100);
     it.noteRequested("p1", [{ origin: "o1", versions: Ranges.of(6, 9) }], at(200), 100);
-    expect(it.requested("o1", at(250)).toString()).toBe("6-9");
-    expect(it.requested("o1", at(250), "p2").toString()).toBe("6-9");
-    expect(it.requested("o1", at(250), "p1").toString()).toBe("1-9");
+    expect(it.expectedVersions("o1", at(250)).toString()).toBe("6-9");
+    expect(it.expectedVersions("o1", at(250), "p2").toString()).toBe("6-9");
+    expect(it.expectedVersions("o1", at(250), "p1").toString()).toBe("1-9");
     it.onRepaired("p1");
-    expect(it.requested("o1", at(250), "p1").toString()).toBe("6-9");
-    expect(it.requested("o1", at(200 + config.wantTimeoutMs), "p1").isEmpty).toBe(true);
+    expect(it.expectedVersions("o1", at(250), "p1").toString()).toBe("6-9");
+    expect(it.expectedVersions("o1", at(200 + config.wantTimeoutMs), "p1").isEmpty).toBe(true);
   });
 });

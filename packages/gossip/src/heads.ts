@@ -6,7 +6,7 @@
  * second.
  *
  * The caller runs one timer for each side:
- * - Announcing: `noteAdvanced` queues an origin, and `takeDue` returns the heads to send when the timer fires.
+ * - Announcing: `noteAdvanced` queues an origin, and `takeHeadsToAnnounce` returns the heads to send when the timer fires.
  * - Requesting: `noteMissing` records an announced version that is missing here. If it has not arrived after 20 ms,
  *   `pulls` returns a request for it, and again after 100 ms and 300 ms more. It is then left to anti-entropy.
  */
@@ -60,7 +60,7 @@ export class HeadGossip {
   }
 
   /** Returns the heads to announce now. Unless the result is empty, the caller must set the timer again. */
-  takeDue(headOf: (origin: OriginId) => number): Heads {
+  takeHeadsToAnnounce(headOf: (origin: OriginId) => number): Heads {
     const heads = new Map<OriginId, number>();
     for (const [origin, times] of this.#announcementsLeft) {
       heads.set(origin, headOf(origin));
@@ -94,7 +94,7 @@ export class HeadGossip {
    * The versions to request now, and the delay until the next call. `isHeld` tells whether a version has arrived
    * meanwhile.
    */
-  pulls(
+  takeDuePulls(
     isHeld: (origin: OriginId, head: number) => boolean,
     now: Now,
   ): { pulls: Pull[]; wakeAfterMs: number | undefined } {

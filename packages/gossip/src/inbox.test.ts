@@ -34,11 +34,11 @@ describe("an inbox full of versions far ahead", () => {
     const inbox = new Inbox(config);
     for (let version = 101; version <= 110; version++) inbox.offer(change("a", version), NOTHING);
     for (let version = 1; version <= 8; version++) inbox.offer(change("a", version), NOTHING);
-    expect(inbox.parkedVersions("a").toString()).toBe("1-8,101-102");
+    expect(inbox.bufferedVersions("a").toString()).toBe("1-8,101-102");
     expect(inbox.droppedCount).toBe(8);
     expect(named(inbox.takeReady(NOTHING, 1000, LATEST).arrivals)).toHaveLength(8);
     inbox.offer(change("a", 500), held(["a", 8]));
-    expect(inbox.parkedVersions("a").toString()).toBe("101-102,500");
+    expect(inbox.bufferedVersions("a").toString()).toBe("101-102,500");
   });
 
   test("drops later empty versions for earlier ones", () => {
@@ -47,7 +47,7 @@ describe("an inbox full of versions far ahead", () => {
       Ranges.from(Array.from({ length: 8 }, (_, i) => [from + 2 * i, from + 2 * i] as const));
     inbox.offerEmpty({ origin: "a", versions: scattered(100) }, NOTHING);
     inbox.offerEmpty({ origin: "a", versions: scattered(2) }, NOTHING);
-    expect(inbox.parkedVersions("a").toString()).toBe(
+    expect(inbox.bufferedVersions("a").toString()).toBe(
       scattered(2)
         .union(
           Ranges.from([
@@ -64,7 +64,7 @@ describe("an inbox full of versions far ahead", () => {
     for (let version = 101; version <= 110; version++) inbox.offer(change("a", version), NOTHING);
     inbox.offer(change("b", 2), NOTHING);
     inbox.offer(change("b", 1), NOTHING);
-    expect(inbox.parkedVersions("b").toString()).toBe("1");
+    expect(inbox.bufferedVersions("b").toString()).toBe("1");
   });
 });
 
@@ -75,7 +75,7 @@ describe("order", () => {
     inbox.offer(change("a", 2), NOTHING);
     expect(inbox.takeReady(NOTHING, 1000, LATEST)).toEqual({ arrivals: [], more: false, early: [] });
     expect(inbox.knownGaps(NOTHING)).toEqual([{ origin: "a", versions: Ranges.of(1, 1) }]);
-    expect(inbox.parkedVersions("a").toString()).toBe("2-3");
+    expect(inbox.bufferedVersions("a").toString()).toBe("2-3");
     inbox.offer(change("a", 1), NOTHING);
     expect(named(inbox.takeReady(NOTHING, 1000, LATEST).arrivals)).toEqual(["a1", "a2", "a3"]);
     expect([inbox.parkedBytes, inbox.knownGaps(held(["a", 3])).length]).toEqual([0, 0]);
@@ -129,7 +129,7 @@ describe("order", () => {
     const { arrivals, more } = inbox.takeReady(gappy, 1000, LATEST);
     expect([named(arrivals), more]).toEqual([["a4", "a5"], true]);
     expect(named(inbox.takeReady(held(["a", 7]), 1000, LATEST).arrivals)).toEqual([]);
-    expect(inbox.parkedVersions("a").toString()).toBe("10");
+    expect(inbox.bufferedVersions("a").toString()).toBe("10");
     const again = new Inbox(defaultGossipConfig);
     for (const version of [4, 8]) again.offer(change("a", version), NOTHING);
     const first = again.takeReady(new Map([["a", { head: 7, gaps: Ranges.of(4, 4) }]]), 1000, LATEST);
@@ -193,10 +193,10 @@ describe("order", () => {
         for (const [origin, all] of offered) {
           const prefix = all.spans[0]?.[0] === 1 ? (all.spans[0]?.[1] ?? 0) : 0;
           expect(applied[origin]).toEqual(Array.from({ length: prefix }, (_, i) => i + 1));
-          const parked = inbox.parkedVersions(origin);
+          const parked = inbox.bufferedVersions(origin);
           expect(parked.toString()).toBe(all.subtract(Ranges.of(1, prefix)).toString());
         }
-        const left = origins.reduce((sum, origin) => sum + inbox.parkedVersions(origin).size, 0);
+        const left = origins.reduce((sum, origin) => sum + inbox.bufferedVersions(origin).size, 0);
         if (left === 0) expect(inbox.parkedBytes).toBe(0);
       }),
       { numRuns: 200 },
@@ -210,7 +210,7 @@ describe("limits", () => {
   test("drops and counts versions beyond the limit, but always accepts the next one", () => {
     const inbox = new Inbox(config);
     for (let version = 2; version <= 20; version++) inbox.offer(change("a", version), NOTHING);
-    expect(inbox.parkedVersions("a").toString()).toBe("2-9");
+    expect(inbox.bufferedVersions("a").toString()).toBe("2-9");
     expect(inbox.droppedCount).toBe(11);
     inbox.offer(change("a", 1), NOTHING);
     expect(named(inbox.takeReady(NOTHING, 10_000, LATEST).arrivals).length).toBe(9);
@@ -221,14 +221,14 @@ describe("limits", () => {
     const inbox = new Inbox(config);
     for (let version = 2; version <= 9; version++) inbox.offer(change("a", version, 400), NOTHING);
     expect(inbox.parkedBytes).toBeLessThanOrEqual(1000);
-    expect(inbox.parkedVersions("a").toString()).toBe("2-3");
+    expect(inbox.bufferedVersions("a").toString()).toBe("2-3");
   });
 
   test("limits empty ranges over all origins, but always accepts the next one", () => {
     const inbox = new Inbox(config);
     const far = (i: number): Ranges => Ranges.of(10 * i + 10, 10 * i + 11);
     for (let i = 0; i < 100; i++) inbox.offerEmpty({ origin: `o${i % 5}`, versions: far(i) }, NOTHING);
-    const parked = Array.from({ length: 5 }, (_, i) => inbox.parkedVersions(`o${i}`).spanCount);
+    const parked = Array.from({ length: 5 }, (_, i) => inbox.bufferedVersions(`o${i}`).spanCount);
     expect(parked.reduce((sum, spans) => sum + spans, 0)).toBe(8);
     expect(inbox.droppedCount).toBe(92);
     inbox.offerEmpty(

@@ -84,7 +84,7 @@ export class Inbox {
   }
 
   /** The buffered versions of an origin. */
-  parkedVersions(origin: OriginId): Ranges {
+  bufferedVersions(origin: OriginId): Ranges {
     return this.#pool.buffers.get(origin)?.versions ?? Ranges.empty;
   }
 
@@ -135,7 +135,7 @@ export class Inbox {
   knownGaps(holdings: HoldingLookup, origins: Iterable<OriginId> = this.#pool.buffers.keys()): OriginRanges[] {
     const gaps: OriginRanges[] = [];
     for (const origin of new Set(origins)) {
-      const versions = this.parkedVersions(origin);
+      const versions = this.bufferedVersions(origin);
       const holding = holdings.get(origin) ?? NO_HOLDING;
       const [, highestBuffered] = versions.spans.at(-1) ?? [0, 0];
       const needed = Ranges.of(nextVersion(holding), highestBuffered);

@@ -34,7 +34,7 @@ export { RecentOrigins } from "./recent-origins.js";
 export { groupCount, groupOf, type Interval, intervalOf } from "./groups.js";
 export { HeadGossip } from "./heads.js";
 export { Inbox, type SliceScope } from "./inbox.js";
-export { hasVersionsBeyond, needFrom } from "./need.js";
+export { hasVersionsBeyond, versionsToRequest } from "./need.js";
 export { describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";

@@ -18,7 +18,7 @@ import type { OriginRanges } from "./frame.js";
  * Returns up to `versionsMax` versions that `theirs` has and `mine` lacks, oldest first. `skip` returns the versions to
  * leave out because they are already buffered, or requested from another peer.
  */
-export function needFrom(
+export function versionsToRequest(
   mine: HoldingLookup,
   theirs: Holdings,
   versionsMax: number,

@@ -23,7 +23,7 @@ export class RateLimit {
    * Takes `bytes` from the bucket and returns true if they may be sent. Once empty, the bucket refuses everything until
    * it is half full.
    */
-  spend(bytes: number, now: Now): boolean {
+  trySpend(bytes: number, now: Now): boolean {
     const seconds = (now.monotonicMs - (this.#refilledAtMs ?? now.monotonicMs)) / 1000;
     this.#refilledAtMs = now.monotonicMs;
     this.#availableBytes = Math.min(this.#burstBytes, this.#availableBytes + seconds * this.#bytesPerSecond);

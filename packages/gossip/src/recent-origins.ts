@@ -4,7 +4,7 @@
  * origins no longer exist, and all members agree on their entries. A short report therefore lists only the origins that
  * have changed in the current or previous period of `recentPeriodMs`, and adds one hash of all other origins.
  */
-import { type HeldVersions, type Holdings, holdingsWithin, NO_HOLDING, type Now } from "@patina/base";
+import { type HeldVersions, type Holdings, truncateToMaxGaps, NO_HOLDING, type Now } from "@patina/base";
 import type { GossipConfig } from "./config.js";
 
 export class RecentOrigins {
@@ -24,7 +24,7 @@ export class RecentOrigins {
   }
 
   /** Starts a new period if the current one is over. Must be called regularly. */
-  age({ monotonicMs }: Now): void {
+  startNewPeriodIfDue({ monotonicMs }: Now): void {
     this.#periodBeganMs ??= monotonicMs;
     if (monotonicMs - this.#periodBeganMs < this.#config.recentPeriodMs) return;
     this.#periodBeganMs = monotonicMs;
@@ -37,7 +37,7 @@ export class RecentOrigins {
    * describes the current holdings. To report only what is safely on disk, pass the `earlier` holdings that have
    * reached the disk.
    */
-  describe(earlier?: {
+  shortReport(earlier?: {
     readonly revision: number;
     readonly holdings: Holdings;
   }): { readonly holdings: Holdings; readonly restHash: string } | undefined {
@@ -51,8 +51,8 @@ export class RecentOrigins {
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;
     const holdings = new Map(origins.map((origin) => [origin, source.get(origin) ?? NO_HOLDING]));
-    // `holdingsWithin` cuts each entry to the number of gaps that a peer accepts. `hash(origins)` leaves out `origins`,
+    // `truncateToMaxGaps` cuts each entry to the number of gaps that a peer accepts. `hash(origins)` leaves out `origins`,
     // and hashes all other entries.
-    return { holdings: holdingsWithin(holdings, spansMax), restHash: this.#held.hash(origins) };
+    return { holdings: truncateToMaxGaps(holdings, spansMax), restHash: this.#held.hash(origins) };
   }
 }

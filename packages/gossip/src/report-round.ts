@@ -21,7 +21,7 @@ export class ReportRound {
   #ownHoldings: HeldVersions | undefined;
 
   /** Records a full report, which lists every origin. */
-  note(replica: OriginId, holdings: Holdings): void {
+  recordFullReport(replica: OriginId, holdings: Holdings): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
     this.#mergeFullReport(holdings);
@@ -31,7 +31,7 @@ export class ReportRound {
    * Records a partial report, which lists only some origins. For every other origin, the reporting replica holds the
    * same versions as the local replica (`mine`).
    */
-  noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
+  recordPartialReport(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
     // `mine` stands in for the unlisted origins. Suppose that it grows from version 7 to 9 during the round. Only the

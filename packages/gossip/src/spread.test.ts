@@ -94,24 +94,26 @@ describe("head gossip", () => {
   test("announces its own head three times and a pushed one once, and schedules announcing anew only after it has ended", () => {
     const heads = new HeadGossip(config);
     expect([heads.noteAdvanced("a", true), heads.noteAdvanced("b", false)]).toEqual([true, false]);
-    const told = Array.from({ length: 4 }, () => [...heads.takeDue(() => 7)].length);
+    const told = Array.from({ length: 4 }, () => [...heads.takeHeadsToAnnounce(() => 7)].length);
     expect(told).toEqual([2, 1, 1, 0]);
     expect(heads.noteAdvanced("a", true)).toBe(true);
   });
 
   test("asks for one timer only, although each round empties the list before the next change", () => {
     const heads = new HeadGossip(config);
-    const asked = Array.from({ length: 4 }, () => [heads.noteAdvanced("a", false), heads.takeDue(() => 7).size].join());
+    const asked = Array.from({ length: 4 }, () =>
+      [heads.noteAdvanced("a", false), heads.takeHeadsToAnnounce(() => 7).size].join(),
+    );
     expect(asked).toEqual(["true,1", "false,1", "false,1", "false,1"]);
   });
 
   test("announces a version three times if it had to be requested, but not if it was only heard of first", () => {
     const heads = new HeadGossip(config);
     heads.noteMissing("requested", 7, "p1", at(0));
-    heads.pulls(() => false, at(20));
+    heads.takeDuePulls(() => false, at(20));
     heads.noteMissing("heard", 7, "p1", at(21));
     for (const origin of ["requested", "heard"]) heads.noteAdvanced(origin, false);
-    const told = Array.from({ length: 4 }, () => [...heads.takeDue(() => 7).keys()]);
+    const told = Array.from({ length: 4 }, () => [...heads.takeHeadsToAnnounce(() => 7).keys()]);
     expect(told).toEqual([["requested", "heard"], ["requested"], ["requested"], []]);
   });
 
@@ -122,13 +124,13 @@ describe("head gossip", () => {
     const asked: string[] = [];
     let wakes = 0;
     for (let ms = 20; wakes++ < 10;) {
-      const { pulls, wakeAfterMs } = heads.pulls(() => false, at(ms));
+      const { pulls, wakeAfterMs } = heads.takeDuePulls(() => false, at(ms));
       for (const { from, head } of pulls) asked.push(`${from}:${head}@${ms}`);
       if (wakeAfterMs === undefined) break;
       ms += wakeAfterMs;
     }
     expect(asked).toEqual(["p1:5@20", "p2:5@120", "p1:5@420"]);
-    expect(heads.pulls(() => false, at(5000))).toEqual({ pulls: [], wakeAfterMs: undefined });
+    expect(heads.takeDuePulls(() => false, at(5000))).toEqual({ pulls: [], wakeAfterMs: undefined });
   });
 
   test("requests neither versions that have arrived nor from holders that have disconnected", () => {
@@ -137,13 +139,15 @@ describe("head gossip", () => {
     heads.noteMissing("b", 5, "p1", at(0));
     heads.forgetPeer("p1");
     heads.noteMissing("b", 5, "p2", at(0));
-    expect(heads.pulls((origin) => origin === "a", at(20)).pulls).toEqual([{ origin: "b", head: 5, from: "p2" }]);
+    expect(heads.takeDuePulls((origin) => origin === "a", at(20)).pulls).toEqual([
+      { origin: "b", head: 5, from: "p2" },
+    ]);
   });
 
   test("tracks missing versions of a limited number of origins", () => {
     const heads = new HeadGossip({ ...config, missingOriginsMax: 3 });
     for (let i = 0; i < 10; i++) heads.noteMissing(`o${i}`, 1, "p", at(0));
-    expect(heads.pulls(() => false, at(20)).pulls.length).toBe(3);
+    expect(heads.takeDuePulls(() => false, at(20)).pulls.length).toBe(3);
   });
 });
 
@@ -162,10 +166,10 @@ test("rate limit: never exceeds the rate plus one burst, and always recovers", (
       let [ms, spent] = [0, 0];
       for (const [afterMs, bytes] of spends) {
         ms += afterMs;
-        if (budget.spend(bytes, at(ms))) spent += bytes;
+        if (budget.trySpend(bytes, at(ms))) spent += bytes;
         expect(spent).toBeLessThanOrEqual(1000 + ms);
       }
-      expect(budget.spend(900, at(ms + 1000))).toBe(true);
+      expect(budget.trySpend(900, at(ms + 1000))).toBe(true);
     }),
   );
 });
@@ -215,6 +219,6 @@ describe("an inbox that one origin floods", () => {
     const inbox = new Inbox({ ...config, parkedVersionsMax: 100 });
     for (let version = 2; version <= 200; version++) inbox.offer(change("storm", version), new Map());
     for (let version = 2; version <= 20; version++) inbox.offer(change("a", version), new Map());
-    expect([inbox.parkedVersions("storm").size, inbox.parkedVersions("a")]).toEqual([50, Ranges.of(2, 20)]);
+    expect([inbox.bufferedVersions("storm").size, inbox.bufferedVersions("a")]).toEqual([50, Ranges.of(2, 20)]);
   });
 });

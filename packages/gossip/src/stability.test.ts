@@ -16,17 +16,17 @@ const plain = (heads: ReadonlyMap<string, number> | undefined) => heads && Objec
 
 /** A round in which all these copies report. */
 function round(stability: Stability, reports: Record<string, Holdings>): ReturnType<typeof plain> {
-  for (const [copy, holdings] of Object.entries(reports)) stability.noteHeld(copy, holdings);
-  return plain(stability.advance(Object.keys(reports), NOW));
+  for (const [copy, holdings] of Object.entries(reports)) stability.recordFullReport(copy, holdings);
+  return plain(stability.tryEndRound(Object.keys(reports), NOW));
 }
 
 test("needs two rounds of reports from every enlisted copy", () => {
   const stability = new Stability(0);
-  for (const member of [A, B]) stability.noteHeld(member, held({ a: 5, b: 3 }));
-  expect(stability.advance([A, B, C], NOW)).toBeUndefined();
-  stability.noteHeld(C, held({ a: 4, b: 3 }));
-  expect(stability.advance([A, B, C], NOW)).toBeUndefined(); // The candidate is a:4, because C lacks a:5, which others hold.
-  expect(stability.advance([A, B, C], NOW)).toBeUndefined();
+  for (const member of [A, B]) stability.recordFullReport(member, held({ a: 5, b: 3 }));
+  expect(stability.tryEndRound([A, B, C], NOW)).toBeUndefined();
+  stability.recordFullReport(C, held({ a: 4, b: 3 }));
+  expect(stability.tryEndRound([A, B, C], NOW)).toBeUndefined(); // The candidate is a:4, because C lacks a:5, which others hold.
+  expect(stability.tryEndRound([A, B, C], NOW)).toBeUndefined();
   const all = held({ a: 5, b: 3 });
   expect(round(stability, { [A]: all, [B]: all, [C]: all })).toEqual({ a: 4, b: 3 });
   expect(round(stability, { [A]: all, [B]: all, [C]: all })).toEqual({ a: 5, b: 3 });
@@ -43,8 +43,8 @@ test("an older write that only one member holds delays forgetting the deletion",
 
 test("counts a member's first report in a round, and origins that only one member knows", () => {
   const stability = new Stability(0);
-  stability.noteHeld(A, held({ a: 2 }));
-  stability.noteHeld(A, held({ a: 9 }));
+  stability.recordFullReport(A, held({ a: 2 }));
+  stability.recordFullReport(A, held({ a: 9 }));
   expect(round(stability, { [A]: held({ a: 9 }), [B]: held({ a: 2, b: 4 }) })).toBeUndefined();
   expect(round(stability, { [A]: held({ a: 9 }), [B]: held({ a: 9, b: 4 }) })).toBeUndefined();
   expect(round(stability, { [A]: held({ a: 9, b: 4 }), [B]: held({ a: 9, b: 4 }) })).toEqual({ a: 2 });
@@ -57,15 +57,15 @@ test("counts a gap as not held, and ignores evicted members", () => {
   expect(round(stability, { [A]: all, [B]: gapped })).toBeUndefined();
   expect(round(stability, { [A]: all })).toEqual({ a: 3 });
   expect(round(stability, { [A]: all })).toEqual({ a: 9 });
-  expect(stability.advance([], NOW)).toBeUndefined();
+  expect(stability.tryEndRound([], NOW)).toBeUndefined();
 });
 
 test("keeps a candidate for its patience time, because busy members report only after a sync to disk", () => {
   const stability = new Stability(100);
   const roundAt = (monotonicMs: number, b: number): ReturnType<typeof plain> => {
-    stability.noteHeld(A, held({ a: monotonicMs }));
-    stability.noteHeld(B, held({ a: b }));
-    return plain(stability.advance([A, B], { monotonicMs }));
+    stability.recordFullReport(A, held({ a: monotonicMs }));
+    stability.recordFullReport(B, held({ a: b }));
+    return plain(stability.tryEndRound([A, B], { monotonicMs }));
   };
   expect([10, 20, 30, 40, 50, 60, 70].map((ms) => roundAt(ms, 5))).toEqual(Array.from({ length: 7 }, () => undefined));
   expect(roundAt(80, 10)).toEqual({ a: 5 });
@@ -85,10 +85,10 @@ test("reports that refer to this member's holdings never make more stable than t
   const mine = new HeldTable();
   const stability = new Stability(0);
   const round = (listed: number, meanwhile: () => void = () => undefined) => {
-    stability.noteHeldExcept("peer", new Map([[a, upTo(listed)]]), mine);
+    stability.recordPartialReport("peer", new Map([[a, upTo(listed)]]), mine);
     meanwhile();
-    stability.noteHeld("self", mine.all());
-    return stability.advance(["peer", "self"], { monotonicMs: 0 });
+    stability.recordFullReport("self", mine.all());
+    return stability.tryEndRound(["peer", "self"], { monotonicMs: 0 });
   };
   mine.set(a, upTo(5));
   mine.set(b, upTo(1));

@@ -48,13 +48,13 @@ export class Stability {
    * Records that a replica, identified by its origin id, holds these versions on disk. Only its first report in a round
    * counts.
    */
-  noteHeld(replica: OriginId, holdings: Holdings): void {
-    this.#round.note(replica, holdings);
+  recordFullReport(replica: OriginId, holdings: Holdings): void {
+    this.#round.recordFullReport(replica, holdings);
   }
 
-  /** Like `noteHeld`, for a replica that holds the same versions as this member, except for the `listed` origins. */
-  noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
-    this.#round.noteHeldExcept(replica, listed, mine);
+  /** Like `recordFullReport`, for a replica that holds the same versions as this member, except for the `listed` origins. */
+  recordPartialReport(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
+    this.#round.recordPartialReport(replica, listed, mine);
   }
 
   /** Whether all the given replicas have reported in this round. */
@@ -66,7 +66,7 @@ export class Stability {
    * Ends the round if all the given replicas have reported, including those of members that are down. Returns the newly
    * stable version of each origin, or undefined if nothing has become stable.
    */
-  advance(replicas: readonly OriginId[], { monotonicMs }: Pick<Now, "monotonicMs">): Heads | undefined {
+  tryEndRound(replicas: readonly OriginId[], { monotonicMs }: Pick<Now, "monotonicMs">): Heads | undefined {
     if (!this.#round.hasReportsFrom(replicas)) return undefined;
     const { heldByAll, heldByAny } = this.#round.end();
     this.#round = new ReportRound();

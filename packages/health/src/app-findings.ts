@@ -8,9 +8,9 @@
 import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
 import { explainCommand } from "./emptied.js";
 import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
-import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
+import { conjugateForCount, APPS, type Finding, findingOf } from "./finding.js";
 import { type FindingName, kindOf } from "./kinds.js";
-import { count, someOf } from "./words.js";
+import { count, abbreviatedList } from "./words.js";
 
 const CAUSES_NAMED_MAX = 3;
 /**
@@ -63,9 +63,9 @@ function wasSeenRunning(region: string, clusters: readonly ClusterFacts[]): bool
 function groupFindings(name: FindingName, { cluster, apps, isComplete, predicate }: AppGroup): Finding[] {
   if (apps.count === 0) return [];
   const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
-  const headline = `${count(apps.count, "app")} ${agreeing(predicate, apps.count)}${where}`;
+  const headline = `${count(apps.count, "app")} ${conjugateForCount(predicate, apps.count)}${where}`;
   const causes = apps.causes.slice(0, CAUSES_NAMED_MAX).map(({ region, cause }) => `in ${region}, ${causeText(cause)}`);
-  const detail = `${someOf(apps.names, apps.count)} (${causes.join("; ")})`;
+  const detail = `${abbreviatedList(apps.names, apps.count)} (${causes.join("; ")})`;
   const finding = findingOf(name, cluster, {
     count: apps.count,
     apps: apps.names,

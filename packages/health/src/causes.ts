@@ -30,7 +30,7 @@ const EFFECTS_IN_LOST_CLUSTER: readonly string[] = [
 const REPORTS_OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catalog"] satisfies FindingName[];
 
 /** Returns the top-level findings, each with the findings that it causes in `effects`. */
-export function byCause(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
+export function nestUnderCauses(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
   const index = indexFindings(findings, clusters);
   const topLevel: Finding[] = [];
   const effectsByCause = new Map<Finding, Finding[]>();

@@ -20,7 +20,7 @@ const CHECKPOINT_OLD_MS = 600_000;
 /** The text of each finding that applies. A finding whose fact is absent has no text, and is not reported. */
 type TextsByFinding = Partial<Record<FindingName, string | undefined>>;
 
-export function conditionsOf(facts: ClusterFacts): Finding[] {
+export function findingsOfCluster(facts: ClusterFacts): Finding[] {
   const { cluster, agents } = facts;
   return [
     ...contactFindings(facts),

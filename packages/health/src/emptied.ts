@@ -7,7 +7,7 @@ import type { ChangedMachines } from "@patina/endpoints";
 import { shellWord } from "./advice.js";
 import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.js";
 import { APPS, type Finding, findingOf } from "./finding.js";
-import { ago, count, duration, number, someOf } from "./words.js";
+import { ago, count, duration, number, abbreviatedList } from "./words.js";
 
 export const EMPTIED_SHOWN_MS = 900_000;
 const NAMED_MAX = 3;
@@ -85,7 +85,7 @@ function describeSeveral(emptied: EmptiedApps, where: string): Pick<Finding, "ti
   const examples = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
   return {
     title: `${howMany} lost their last endpoint${where} in the past ${duration(EMPTIED_SHOWN_MS)}`,
-    detail: someOf(examples, emptied.count),
+    detail: abbreviatedList(examples, emptied.count),
   };
 }
 
@@ -102,7 +102,7 @@ export function uncheckedText(unchecked: EmptiedApps["unchecked"]): string | und
   if (first === undefined) return undefined;
   const names = unchecked.slice(0, NAMED_MAX).map(({ region }) => region);
   const why = unchecked.length === 1 ? first.reason : `${first.region}: ${first.reason}`;
-  return `Apps that have just lost their last endpoint may go unnoticed in ${someOf(names, unchecked.length)} (${why})`;
+  return `Apps that have just lost their last endpoint may go unnoticed in ${abbreviatedList(names, unchecked.length)} (${why})`;
 }
 
 export function explainCommand(app: string): string {

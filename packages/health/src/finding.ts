@@ -81,13 +81,13 @@ function extractRunbook({ text, detail = "" }: FindingDetails): Partial<Finding>
 /** Words a title such as `iad-1 in iad is stopped`, or `3 workers in iad are stopped` for several agents. */
 export function titleOf(cluster: string, agent: string, agents: number, predicate: string): string {
   const [place, noun] = cluster === GLOBAL ? ["the global tier", "router"] : [cluster, "worker"];
-  return `${agents === 1 ? agent : count(agents, noun)} in ${place} ${agreeing(predicate, agents)}`;
+  return `${agents === 1 ? agent : count(agents, noun)} in ${place} ${conjugateForCount(predicate, agents)}`;
 }
 
 const PLURALS: Readonly<Record<string, string>> = { is: "are", has: "have", does: "do" };
 
 /** Makes a predicate agree with the number of its subjects: `is down` for one, and `are down` for several. */
-export function agreeing(predicate: string, subjects: number): string {
+export function conjugateForCount(predicate: string, subjects: number): string {
   if (subjects === 1) return predicate;
   // The first word is the verb. A regular verb loses its "s": "shares its name" becomes "share their name".
   return predicate.replace(/^\w+/, (verb) => PLURALS[verb] ?? verb.replace(/s$/, "")).replace(/\bits\b/, "their");
@@ -99,8 +99,8 @@ export function workerOf(label: string): string {
 }
 
 /** The findings with all their effects, as a flat list. */
-export function withEffects(findings: readonly Finding[]): Finding[] {
-  return findings.flatMap((it) => [it, ...withEffects(it.effects)]);
+export function flattenFindings(findings: readonly Finding[]): Finding[] {
+  return findings.flatMap((it) => [it, ...flattenFindings(it.effects)]);
 }
 
 /**

@@ -27,10 +27,10 @@ export {
   GLOBAL,
   type UnhealthyApps,
 } from "./facts.js";
-export { APPS, type Finding, nextStepOf, runbookIn, withEffects, workerOf } from "./finding.js";
+export { APPS, type Finding, nextStepOf, runbookIn, flattenFindings, workerOf } from "./finding.js";
 export { judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
 export { routerHostsAmong } from "./router-placement.js";
-export { ago, backlogText, count, duration, number, someOf, whoText } from "./words.js";
+export { ago, backlogText, count, duration, number, abbreviatedList, whoText } from "./words.js";

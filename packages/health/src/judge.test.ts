@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { appStateOf, tallyOf } from "./app-states.js";
 import type { AgentFacts, ClusterFacts, UnhealthyApps } from "./facts.js";
-import { withEffects } from "./finding.js";
+import { flattenFindings } from "./finding.js";
 import { judgeFleet } from "./judge.js";
 import { type FindingName, KINDS, SEVERITIES, severityOf } from "./kinds.js";
 import { factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
@@ -91,7 +91,7 @@ test("a store that refuses writes is one finding, and changes that wait are its 
   ];
   const findings = judgeFleet({ clusters: [asked("iad", agents, { backup: { ageMs: 700_000, waitingMs: 90_000 } })] });
   expect(findings).toMatchObject([{ title: "2 workers in iad cannot write checkpoints", severity: "problem" }]);
-  expect(withEffects(findings).map(({ name }) => name)).toContain("waiting-changes");
+  expect(flattenFindings(findings).map(({ name }) => name)).toContain("waiting-changes");
 });
 
 test("the advice for a silent host can be pasted, and spares another host of its name", () => {
@@ -116,7 +116,7 @@ test.each([[["a"]], [["a", "b"]]])("the runbook that the agents %j name is the f
 test("every finding has an impact, and a remedy without a placeholder", () => {
   for (const name of Object.keys(KINDS) as FindingName[]) {
     const clusters = [asked("iad", [saying("a", name), saying("b", name)]), asked("global", [saying("r", name)])];
-    for (const { impact, remedy } of withEffects(judgeFleet({ clusters }))) {
+    for (const { impact, remedy } of flattenFindings(judgeFleet({ clusters }))) {
       expect(impact, name).toMatch(/^[A-Z].*[^.]$/);
       expect(remedy, name).not.toMatch(/`patina [^`]*\b[A-Z]{3,}\b/);
     }
@@ -129,7 +129,7 @@ test("no finding is lost or goes below a milder one", () => {
   const property = fc.property(agents, fc.boolean(), (said, isLost) => {
     const reporting = said.map(([it, text], n) => saying(`w${n}`, it, text));
     const findings = judgeFleet({ clusters: [asked("iad", reporting), asked("syd", [isLost ? silent("s") : WELL])] });
-    const all = withEffects(findings);
+    const all = flattenFindings(findings);
     expect(reporting.filter((it) => !all.some(({ subject }) => subject === it.name))).toEqual([]);
     for (const { severity, effects } of all)
       for (const effect of effects)

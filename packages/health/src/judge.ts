@@ -4,8 +4,8 @@
  * show this result, and have no rules of their own.
  */
 import { unhealthyAppFindings } from "./app-findings.js";
-import { byCause, severityRank } from "./causes.js";
-import { conditionsOf } from "./conditions.js";
+import { nestUnderCauses, severityRank } from "./causes.js";
+import { findingsOfCluster } from "./conditions.js";
 import { emptiedAppFindings } from "./emptied.js";
 import { type FleetFacts, GLOBAL } from "./facts.js";
 import { type Finding, findingOf } from "./finding.js";
@@ -33,9 +33,13 @@ export function judgeFleet(fleet: FleetFacts): Finding[] {
 /** The findings about clusters and their agents, most severe first. Each has those that it causes nested under it. */
 function sortedClusterFindings(fleet: FleetFacts): Finding[] {
   const { clusters } = fleet;
-  const all = [...clusters.flatMap(conditionsOf), ...uncountedAppFindings(fleet), ...routerPlacementFindings(clusters)];
+  const all = [
+    ...clusters.flatMap(findingsOfCluster),
+    ...uncountedAppFindings(fleet),
+    ...routerPlacementFindings(clusters),
+  ];
   const clusterNames = clusters.map(({ cluster }) => cluster);
-  const topLevel = byCause(all, clusterNames);
+  const topLevel = nestUnderCauses(all, clusterNames);
   return topLevel.sort((a, b) => severityRank(a) - severityRank(b) || positionInSeverity(a) - positionInSeverity(b));
 }
 

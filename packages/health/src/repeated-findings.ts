@@ -5,7 +5,7 @@
  */
 import { type Finding, findingOf, titleOf } from "./finding.js";
 import { type FindingName, kindOf } from "./kinds.js";
-import { someOf } from "./words.js";
+import { abbreviatedList } from "./words.js";
 
 const UNREACHABLE_AGENT: FindingName = "silent-agent";
 /** Up to this many unreachable agents are listed separately, because each may have its own cause and remedy. */
@@ -41,7 +41,7 @@ function mergeGroup(group: Group): Finding {
   const agentCount = group.reduce((sum, it) => sum + it.count, 0);
   // A finding's `subject` is its agent's name. One that already stands for several agents is counted, but not named.
   const agentNames = group.filter((it) => it.count === 1).map((it) => it.subject);
-  const nameList = someOf(agentNames.slice(0, NAMED_MAX), agentCount);
+  const nameList = abbreviatedList(agentNames.slice(0, NAMED_MAX), agentCount);
   const { text, detail } = mergedWording(first, nameList, agentCount);
   const merged = findingOf(name, cluster, { agent: cluster, severity, runbook, count: agentCount, text, detail });
   return { ...merged, effects: group };

@@ -31,7 +31,7 @@ export function ago(ms: number | null | undefined): string {
 }
 
 /** Lists some names out of `total`, for example `a, b, and 7 more`. */
-export function someOf(names: readonly string[], total: number): string {
+export function abbreviatedList(names: readonly string[], total: number): string {
   if (names.length === 0) return `${number(total)} of them`;
   return names.join(", ") + (total > names.length ? `, and ${number(total - names.length)} more` : "");
 }

@@ -6,7 +6,7 @@
 import { AppError } from "@patina/base";
 import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.js";
 import type { CsvRecord } from "./csv-records.js";
-import { atOffset } from "./csv-table.js";
+import { errorAtOffset } from "./csv-table.js";
 import { ENCODING_HINT, type ReadOptions } from "./source.js";
 
 /** Decoding replaces invalid bytes by this character. Importing it would lose data unnoticed. */
@@ -22,9 +22,9 @@ export function matchHeader(header: CsvRecord, names: ColumnNames, { ignoreUnkno
     const columns = columnsFor(text, names);
     // A field may fill no column if it has no name, or if `--map` fills its column from another field.
     const isUnknown = columns.length === 0 && text.trim() !== "" && names.find(text) === undefined;
-    if (isUnknown && text.includes(REPLACEMENT_CHARACTER)) throw atOffset(header, offset, notUtf8("the header"));
-    if (isUnknown && ignoreUnknown !== true) throw atOffset(header, offset, names.unknown(text, "bad-request"));
-    if (columns.some((column) => filledColumns.has(column))) throw atOffset(header, offset, namedTwice(text));
+    if (isUnknown && text.includes(REPLACEMENT_CHARACTER)) throw errorAtOffset(header, offset, notUtf8("the header"));
+    if (isUnknown && ignoreUnknown !== true) throw errorAtOffset(header, offset, names.unknown(text, "bad-request"));
+    if (columns.some((column) => filledColumns.has(column))) throw errorAtOffset(header, offset, namedTwice(text));
     for (const column of columns) filledColumns.add(column);
     return columns;
   });
@@ -33,7 +33,7 @@ export function matchHeader(header: CsvRecord, names: ColumnNames, { ignoreUnkno
   );
   if (missingColumn === undefined) return targets;
   const hint = `Add it to the header, or name the field that holds it: --map ${missingColumn.name}=FIELD.`;
-  throw atOffset(
+  throw errorAtOffset(
     header,
     0,
     new AppError("bad-request", `the header has no ${names.mapped.get(missingColumn) ?? missingColumn.name}`, { hint }),

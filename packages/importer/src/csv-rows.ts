@@ -8,9 +8,9 @@ import type { TextStream } from "@patina/system";
 import type { ColumnNames, ImportColumn } from "./column-names.js";
 import { columnsFor, matchHeader, notUtf8, REPLACEMENT_CHARACTER } from "./csv-header.js";
 import type { CsvField, CsvRecord } from "./csv-records.js";
-import { assertReadable, atOffset, csvTable, isBlank } from "./csv-table.js";
+import { assertReadable, errorAtOffset, csvTable, isBlank } from "./csv-table.js";
 import { type CsvStyle, csvValue } from "./csv-value.js";
-import { converted, type ReadOptions, type SourceLine } from "./source.js";
+import { convertOrRecordProblem, type ReadOptions, type SourceLine } from "./source.js";
 import { Totals } from "./totals.js";
 
 /** What the header says about the records below it. */
@@ -54,7 +54,7 @@ export async function* csvRows(
       shouldWarnOfEmptyText = false;
     }
     yield records.map((record) =>
-      converted({ number: record.line, source: record.bytes }, () => rowOf(record, layout)),
+      convertOrRecordProblem({ number: record.line, source: record.bytes }, () => rowOf(record, layout)),
     );
   }
 }
@@ -82,11 +82,11 @@ function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
       }
       for (const column of columnsByField[i] ?? []) values.push([column.name, valueOf(column, field, layout)]);
     } catch (thrown) {
-      throw atOffset(record, field.offset, thrown);
+      throw errorAtOffset(record, field.offset, thrown);
     }
   });
   // This throws if the record is a spreadsheet's row of totals.
-  layout.totals.add(
+  layout.totals.addOrThrowIfTotalsRow(
     record,
     values.map(([, value]) => value),
   );

@@ -13,7 +13,7 @@ import {
   csvRecords,
   RECORD_BYTES_MAX,
 } from "./csv-records.js";
-import { atPlace, tooLarge } from "./source.js";
+import { errorAtPosition, tooLarge } from "./source.js";
 
 export interface CsvTable extends CsvDialect {
   readonly header: CsvRecord;
@@ -82,7 +82,7 @@ function bestFirst(a: HeaderCandidate, b: HeaderCandidate): number {
 /** Throws unless the record has a field for each name in the header. */
 export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord): void {
   const { line, fields, bytes, problem, offset = 0 } = record;
-  if (bytes.length > RECORD_BYTES_MAX) throw atPlace({ line }, tooLarge("bad-request"));
+  if (bytes.length > RECORD_BYTES_MAX) throw errorAtPosition({ line }, tooLarge("bad-request"));
   // Trailing fields may be missing only where the header has no name. An extra field is rejected even if it is empty,
   // because an unquoted separator may have shifted the other fields.
   const isComplete = fields.length <= names.length && names.slice(fields.length).every(({ text }) => text === "");
@@ -93,17 +93,17 @@ export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord):
   });
   // A wrong number of fields is reported at the first extra field, or else at the end of the record.
   const errorOffset = problem === undefined ? (fields[names.length]?.offset ?? bytes.length) : offset;
-  throw atOffset(record, errorOffset, error);
+  throw errorAtOffset(record, errorOffset, error);
 }
 
 /** Adds a position to an error: the file's line and column for the byte at `offset` in the record. */
-export function atOffset({ line: lastLine, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
+export function errorAtOffset({ line: lastLine, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
   const positionInRecord = (end: number): ReturnType<typeof textPositionOf> =>
     textPositionOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
   const { line, column } = positionInRecord(offset);
   // A record can span several lines, and knows only the number of its last one.
   const linesBeforeRecord = lastLine - positionInRecord(bytes.length).line;
-  return atPlace({ line: linesBeforeRecord + line, column }, thrown);
+  return errorAtPosition({ line: linesBeforeRecord + line, column }, thrown);
 }
 
 /**
@@ -119,7 +119,7 @@ function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
   };
   const row = above.find(looksLikeData);
   if (row === undefined) return;
-  throw atPlace(
+  throw errorAtPosition(
     { line: row.line },
     new AppError("bad-request", `it looks like a row, but the columns are named in line ${header.line}`, {
       hint: "Move the line below the names, or put # before it.",

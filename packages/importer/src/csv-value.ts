@@ -1,6 +1,6 @@
 /**
  * Converts one field of an imported CSV file to a value for its column. CSV has no types and no NULL, so the special
- * cases below are handled first. All other fields go through `columnValue`, like any value that a user writes.
+ * cases below are handled first. All other fields go through `convertToColumnType`, like any value that a user writes.
  *
  *   empty field       NULL if the column allows it; else empty text in a text column, and the default in any other
  *   "" (quoted)       empty text in a text column; elsewhere the same as an empty field
@@ -8,7 +8,7 @@
  *   untyped column    a number if that number prints as exactly the same text, and otherwise text
  */
 import { AppError, plainNumber, quoted, valueToJson } from "@patina/base";
-import { columnValue } from "@patina/database";
+import { convertToColumnType } from "@patina/database";
 import type { ImportColumn } from "./column-names.js";
 import { csvNumber, type NumberStyle } from "./csv-number.js";
 import type { CsvField } from "./csv-records.js";
@@ -35,9 +35,10 @@ export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField
     if (digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits)) return [...Buffer.from(digits, "hex")];
     throw refuse(column, text, "hexadecimal digits, two per byte", "Correct the field, or leave it empty.");
   }
-  if (kind !== "integer" && kind !== "real" && kind !== "decimal") return valueToJson(columnValue(column, text));
+  if (kind !== "integer" && kind !== "real" && kind !== "decimal")
+    return valueToJson(convertToColumnType(column, text));
   if (MISSING.test(field)) throw refuse(column, text, "a number", `If it stands for no value, add --null '${field}'.`);
-  return valueToJson(columnValue(column, csvNumber(column, text, style)));
+  return valueToJson(convertToColumnType(column, csvNumber(column, text, style)));
 }
 
 function refuse({ name }: ImportColumn, text: string, expected: string, hint: string): AppError {

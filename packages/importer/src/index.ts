@@ -6,7 +6,7 @@
 export { namedTwice, plainName } from "./column-names.js";
 export { copyCorrosion } from "./corrosion-database.js";
 export { csvNumber } from "./csv-number.js";
-export { assertReadable, atOffset, csvTable } from "./csv-table.js";
+export { assertReadable, errorAtOffset, csvTable } from "./csv-table.js";
 export { type LoadState, loadTable } from "./load-table.js";
 export { RejectsFile } from "./rejects-file.js";
 export { sourceLines } from "./source-lines.js";

@@ -14,7 +14,7 @@
 import { AppError, type TextPosition } from "@patina/base";
 import { JSON_HINT } from "@patina/system";
 import { LINE_BYTES_MAX } from "./csv-records.js";
-import { atPlace } from "./source.js";
+import { errorAtPosition } from "./source.js";
 
 export interface JsonObject {
   readonly bytes: Buffer;
@@ -176,5 +176,5 @@ class ObjectSplitter {
 const PICK_HINT = "`jq -c '.NAME[]'` picks the rows out of a document of another shape.";
 
 function broken(place: TextPosition, what: string, hint: string): AppError {
-  return atPlace(place, new AppError("bad-request", what, { hint }));
+  return errorAtPosition(place, new AppError("bad-request", what, { hint }));
 }

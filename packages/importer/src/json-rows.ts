@@ -14,7 +14,7 @@ import type { ColumnNames } from "./column-names.js";
 import { LINE_BYTES_MAX } from "./csv-records.js";
 import { type IsRowList, jsonObjects } from "./json-objects.js";
 import { ObjectRows } from "./object-rows.js";
-import { atPlace, converted, type ReadOptions, type SourceLine } from "./source.js";
+import { errorAtPosition, convertOrRecordProblem, type ReadOptions, type SourceLine } from "./source.js";
 
 /** Property names under which a wrapper object commonly lists its rows. The table's own name is accepted too. */
 const ROW_LISTS = ["items", "rows", "data", "records", "results"];
@@ -37,13 +37,13 @@ export async function* jsonRows(
       yield page.map(({ bytes, place }) => {
         // Put the object's text on one line, so that it can be saved as NDJSON if it is rejected.
         const source = bytes.map((byte) => (byte === LINE_FEED || byte === CARRIAGE_RETURN ? SPACE : byte));
-        return converted({ number: ++number, place, source }, () => objects.rowOf(bytes, place));
+        return convertOrRecordProblem({ number: ++number, place, source }, () => objects.rowOf(bytes, place));
       });
     }
   } else {
     for await (const page of linesOf(chunks, LINE_BYTES_MAX, refuseLine)) {
       yield page.map(({ number, bytes }) =>
-        converted({ number, source: bytes }, () => objects.rowOf(bytes, { line: number, column: 1 })),
+        convertOrRecordProblem({ number, source: bytes }, () => objects.rowOf(bytes, { line: number, column: 1 })),
       );
     }
   }
@@ -70,7 +70,7 @@ function looksLikeDocument({ start }: TextStream, isRowList: IsRowList): boolean
 }
 
 function refuseLine(error: AppError): never {
-  throw atPlace({ line: Number(error.details["line"]) }, error);
+  throw errorAtPosition({ line: Number(error.details["line"]) }, error);
 }
 
 /** Converts CR line endings to LF. This is safe because a JSON string cannot contain a raw carriage return. */

@@ -6,7 +6,7 @@
 import { defaultApiLimits, type LoadResult, type PatinaClient, type RejectedLine } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import { describeRejection, positionInFile } from "./rejected-rows.js";
-import { atPlace, type SourceLine } from "./source.js";
+import { errorAtPosition, type SourceLine } from "./source.js";
 
 /**
  * The size of one request. A batch takes well under a second, which bounds the wait when the user stops the import. It
@@ -123,7 +123,7 @@ class TableLoad {
       // Translate the agent's line number within the request to a position in the file.
       const { line } = error.details;
       const row = batch[Number(line) - 1];
-      throw row === undefined ? error : atPlace(positionInFile(row, error.details["field"]), error);
+      throw row === undefined ? error : errorAtPosition(positionInFile(row, error.details["field"]), error);
     }
     const rejected = this.#reportRejectedRows(batch, result.rejected ?? []);
     this.#recordProgress(batch, result, rejected);

@@ -4,7 +4,7 @@ import { parseExactly } from "@patina/api";
 import { AppError, type TextPosition, textPositionOf } from "@patina/base";
 import { JSON_HINT, jsonMistake } from "@patina/system";
 import type { Fields } from "./known-tools.js";
-import { atPlace, ENCODING_HINT } from "./source.js";
+import { errorAtPosition, ENCODING_HINT } from "./source.js";
 
 /** This decoder strips a byte order mark, which can appear at the start of any line in concatenated files. */
 const utf8 = new TextDecoder();
@@ -18,7 +18,7 @@ export function parseObject(bytes: Uint8Array, start: TextPosition): Fields | un
   const refuse = ({ line, column }: TextPosition, what: string, hint: string): AppError => {
     // Positions count from 1 within the object. Only its first line is shifted by the column at which it starts.
     const place = { line: start.line + line - 1, column: line === 1 ? start.column + column - 1 : column };
-    return atPlace(place, new AppError("bad-request", what, { hint }));
+    return errorAtPosition(place, new AppError("bad-request", what, { hint }));
   };
   if (!isUtf8(bytes))
     throw refuse(textPositionOf(text, text.indexOf("\uFFFD")), "the text is not UTF-8", ENCODING_HINT);

@@ -48,18 +48,19 @@ export interface SourceLine {
 }
 
 /** Builds a `SourceLine` from the result of `convert`. If that throws, the error becomes the row's `problem`. */
-export function converted(row: Omit<SourceLine, "bytes">, convert: () => Uint8Array): SourceLine {
+export function convertOrRecordProblem(row: Omit<SourceLine, "bytes">, convert: () => Uint8Array): SourceLine {
   try {
     return { ...row, bytes: convert() };
   } catch (thrown) {
     const error = asAppError(thrown);
-    const problem = error.details["line"] === undefined ? atPlace(row.place ?? { line: row.number }, error) : error;
+    const problem =
+      error.details["line"] === undefined ? errorAtPosition(row.place ?? { line: row.number }, error) : error;
     return { ...row, bytes: new Uint8Array(0), problem };
   }
 }
 
 /** Returns a copy of the error with this position in its message and details, replacing any earlier line number. */
-export function atPlace(place: SourcePlace, thrown: unknown): AppError {
+export function errorAtPosition(place: SourcePlace, thrown: unknown): AppError {
   const { code, message, hint, details } = asAppError(thrown);
   return new AppError(code, `line ${place.line}: ${message.replace(/^line \d+: /, "")}`, {
     cause: thrown,

@@ -68,6 +68,6 @@ export class FlapDetector {
     const isFit = !record.isLagging && record.returnsMs.length <= flapsMax;
     if (isFit === record.isFit) return;
     record.isFit = isFit;
-    this.#outbox.fitness(node, isFit);
+    this.#outbox.reportFitness(node, isFit);
   }
 }

@@ -48,13 +48,18 @@ describe("local health", () => {
   test("is worst, and accusations are limited, if more than 30 % of twenty probes failed", () => {
     const health = new LocalHealth(defaultMembershipConfig);
     for (let i = 0; i < 6; i++) health.probeFailed(0);
-    expect([health.score, health.isIsolated, health.mayAccuse(0), health.mayAccuse(1)]).toEqual([0, false, true, true]);
+    expect([health.score, health.isIsolated, health.tryRecordAccusation(0), health.tryRecordAccusation(1)]).toEqual([
+      0,
+      false,
+      true,
+      true,
+    ]);
     health.probeFailed(0);
-    expect([health.score, health.isIsolated, health.mayAccuse(2)]).toEqual([7, true, false]);
-    expect([health.mayAccuse(30_001), health.mayAccuse(30_002)]).toEqual([true, false]);
+    expect([health.score, health.isIsolated, health.tryRecordAccusation(2)]).toEqual([7, true, false]);
+    expect([health.tryRecordAccusation(30_001), health.tryRecordAccusation(30_002)]).toEqual([true, false]);
     for (let i = 0; i < 13; i++) health.probeAnswered();
-    expect(health.mayAccuse(30_003)).toBe(false);
+    expect(health.tryRecordAccusation(30_003)).toBe(false);
     health.probeAnswered();
-    expect([health.score, health.mayAccuse(30_004)]).toEqual([0, true]);
+    expect([health.score, health.tryRecordAccusation(30_004)]).toEqual([0, true]);
   });
 });

@@ -79,7 +79,7 @@ export class LocalHealth {
   }
 
   /** Whether this node may accuse an unresponsive member now. A result of true is recorded as an accusation. */
-  mayAccuse(nowMs: number): boolean {
+  tryRecordAccusation(nowMs: number): boolean {
     if (this.isIsolated && nowMs - this.#accusedMs < this.#config.isolatedAccusationMs) return false;
     this.#accusedMs = nowMs;
     return true;

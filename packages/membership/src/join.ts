@@ -38,7 +38,7 @@ export class JoinAddresses {
 
   /** Returns up to `joinFanout` addresses to contact now. Successive calls rotate through all candidates. */
   next(roster: Roster): string[] {
-    const liveAddresses = new Set(roster.present().map(({ address }) => address));
+    const liveAddresses = new Set(roster.aliveOrSuspect().map(({ address }) => address));
     liveAddresses.add(roster.self.address);
     const unknownMembers = [...this.#remembered, ...this.#forgotten].filter(
       ({ nodeId }) => roster.get(nodeId) === undefined,
@@ -60,7 +60,7 @@ export class JoinAddresses {
    * Returns the delay until the next attempt. It doubles up to the maximum, and has jitter so that the nodes of a
    * restarted fleet do not all send at once.
    */
-  delayMs(): number {
+  nextBackoffMs(): number {
     const delayMs = this.#backoffMs * this.#rng.between(0.75, 1);
     this.#backoffMs = Math.min(this.#config.joinBackoffMaxMs, this.#backoffMs * 2);
     return delayMs;

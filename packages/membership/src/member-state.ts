@@ -101,7 +101,7 @@ export class MemberStateMachine {
     // If the incarnation has changed since the probe began, the member has just shown that it is running.
     if (current.incarnation !== probed.incarnation) return;
     // If many probes are failing, this node is probably the one that is cut off, so it seldom accuses others.
-    if (!this.#health.mayAccuse(now.monotonicMs)) return;
+    if (!this.#health.tryRecordAccusation(now.monotonicMs)) return;
     this.#applyDecision({ ...current, state: "suspect" }, self, now);
     this.#outbox.inviteRefutation(current.nodeId, self, now);
   }
@@ -146,8 +146,8 @@ export class MemberStateMachine {
     // If the accuser is unknown, the suspect's own id stands in for it, as it does in datagrams.
     if (member.state !== "suspect") this.#suspicions.stop(nodeId);
     else this.#startSuspicion(nodeId, accuser ?? nodeId, now);
-    this.#outbox.spread(nodeId, accuser, now);
-    if (isVisibleChange(previous, member)) this.#outbox.member(member, previous?.state);
+    this.#outbox.queueRumour(nodeId, accuser, now);
+    if (isVisibleChange(previous, member)) this.#outbox.reportMemberChange(member, previous?.state);
     if (previous?.state === "dead" && !isGone(member)) this.#flapDetector.noteReturn(nodeId, now);
   }
 
@@ -180,11 +180,11 @@ export class MemberStateMachine {
     const atMs = this.#suspicions.confirm(node, accuser);
     if (atMs === undefined) return;
     this.#setSuspicionTimer(node, atMs, now);
-    this.#outbox.spread(node, accuser, now);
+    this.#outbox.queueRumour(node, accuser, now);
   }
 
   #setSuspicionTimer(node: NodeId, atMs: number, now: Now): void {
-    this.#outbox.wake({ kind: "suspicion", atMs, node }, now);
+    this.#outbox.setTimer({ kind: "suspicion", atMs, node }, now);
   }
 }
 

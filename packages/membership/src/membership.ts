@@ -124,7 +124,7 @@ export class Membership {
     else if (this.#phase === "running") this.#route(input, now);
     for (const node of this.#roster.takeForgotten()) {
       this.#flapDetector.forget(node);
-      this.#outbox.forgotten(node);
+      this.#outbox.reportForgotten(node);
     }
     return this.#outbox.drain();
   }
@@ -136,13 +136,13 @@ export class Membership {
 
   /** The other members that are alive or suspect, sorted by node id. */
   aliveMembers(): readonly Member[] {
-    return this.#roster.present();
+    return this.#roster.aliveOrSuspect();
   }
 
   /** The smoothed round-trip time to each alive or suspect member that has responded to a probe. */
   roundTripsMs(): Map<NodeId, number> {
     const roundTrips = new Map<NodeId, number>();
-    for (const { nodeId } of this.#roster.present()) {
+    for (const { nodeId } of this.#roster.aliveOrSuspect()) {
       const smoothedMs = this.#roster.get(nodeId)?.rtt.smoothedMs;
       if (smoothedMs !== undefined) roundTrips.set(nodeId, smoothedMs);
     }
@@ -155,7 +155,7 @@ export class Membership {
    */
   unheard(): NodeId[] {
     const isUnheard = (node: NodeId): boolean => (this.#roster.get(node)?.unansweredPings ?? 0) >= UNHEARD_AFTER_PINGS;
-    return this.#roster.present().flatMap(({ nodeId }) => (isUnheard(nodeId) ? nodeId : []));
+    return this.#roster.aliveOrSuspect().flatMap(({ nodeId }) => (isUnheard(nodeId) ? nodeId : []));
   }
 
   self(): Member {
@@ -196,7 +196,7 @@ export class Membership {
       if (!isGone(member)) continue;
       const offer = this.#roster.offer({ kind: "rumour", member }, "first-hand", now);
       // The driver also has to know which members are gone.
-      if (offer.kind === "applied") this.#outbox.member(member, undefined);
+      if (offer.kind === "applied") this.#outbox.reportMemberChange(member, undefined);
     }
     this.#periodicTasks.start(now);
   }
@@ -204,7 +204,7 @@ export class Membership {
   #leave(now: Now): void {
     this.#roster.leave();
     this.#phase = "left";
-    const membersToTell = this.#rng.shuffle(this.#roster.present()).slice(0, this.#config.leaveFanout);
+    const membersToTell = this.#rng.shuffle(this.#roster.aliveOrSuspect()).slice(0, this.#config.leaveFanout);
     for (const { address } of membersToTell) this.#outbox.send(address, [], now); // The header says that we left.
   }
 

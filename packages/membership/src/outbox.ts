@@ -5,7 +5,7 @@
  * - Events for the rest of the agent, such as "this member is now dead".
  * - Timers. They cannot be cancelled, so the outbox remembers each periodic task's latest timer, to ignore others.
  * - Datagrams. Each starts with this node's own record, and its spare room is filled with rumours, which are news about
- *   members. For example, after `spread(b)`, the next few datagrams to any member also carry b's record.
+ *   members. For example, after `queueRumour(b)`, the next few datagrams to any member also carry b's record.
  *
  * The records come from the roster, this node's list of members. An `accuser` is a member that suspects a node.
  */
@@ -49,42 +49,42 @@ export class Outbox {
   }
 
   /** Reports that a member is new, or that its record has changed. */
-  member(member: Member, previous: MemberState | undefined): void {
+  reportMemberChange(member: Member, previous: MemberState | undefined): void {
     this.#effects.push({ kind: "member", member, previous });
   }
 
-  forgotten(node: NodeId): void {
+  reportForgotten(node: NodeId): void {
     this.#effects.push({ kind: "forgotten", node });
   }
 
   /** Reports whether a member is reliable enough to be given work for others, such as relaying changes. */
-  fitness(node: NodeId, isFit: boolean): void {
+  reportFitness(node: NodeId, isFit: boolean): void {
     this.#effects.push({ kind: "fitness", node, isFit });
   }
 
   /** Tells the agent to stretch the intervals of its periodic work by `factor`, because of this host's load. */
-  slowdown(factor: number): void {
+  reportSlowdown(factor: number): void {
     this.#effects.push({ kind: "slowdown", factor });
   }
 
-  refused(from: string, reason: RefusedReason): void {
+  reportRefusedDatagram(from: string, reason: RefusedReason): void {
     this.#effects.push({ kind: "refused", from, reason });
   }
 
   /** Asks for a restart: peers ignore this process, because they know of a later start of this node, number `boot`. */
-  outlived(boot: number): void {
+  requestRestartAbove(boot: number): void {
     this.#effects.push({ kind: "outlived", boot });
   }
 
-  wake(timer: MembershipTimer, now: Now): void {
+  setTimer(timer: MembershipTimer, now: Now): void {
     this.#effects.push({ kind: "wake", afterMs: Math.max(0, timer.atMs - now.monotonicMs), timer });
   }
 
   /** Schedules a periodic timer. It replaces the previous one of its kind. */
-  arm(kind: PeriodicTask, afterMs: number, now: Now): void {
+  scheduleTask(kind: PeriodicTask, afterMs: number, now: Now): void {
     const atMs = now.monotonicMs + afterMs;
     this.#timerDueMs.set(kind, atMs);
-    this.wake({ kind, atMs }, now);
+    this.setTimer({ kind, atMs }, now);
   }
 
   /** Whether this is the most recently scheduled timer of its kind. Returns true only once per timer. */
@@ -93,9 +93,9 @@ export class Outbox {
   }
 
   /** Queues a rumour about a node, and makes sure that the gossip timer runs. */
-  spread(node: NodeId, accuser: NodeId | undefined, now: Now): void {
+  queueRumour(node: NodeId, accuser: NodeId | undefined, now: Now): void {
     this.#rumours.add(node, accuser);
-    if (!this.#timerDueMs.has("gossip")) this.arm("gossip", this.#config.gossipIntervalMs, now);
+    if (!this.#timerDueMs.has("gossip")) this.scheduleTask("gossip", this.#config.gossipIntervalMs, now);
   }
 
   /**
@@ -159,7 +159,7 @@ export class Outbox {
   inviteRefutation(node: NodeId, accuser: NodeId | undefined, now: Now): void {
     const entry = this.#roster.get(node);
     if (entry === undefined) return;
-    if (!this.#roster.tryAction("accuse", node, this.#config.accusationIntervalMs, now)) return;
+    if (!this.#roster.tryRateLimitedAction("accuse", node, this.#config.accusationIntervalMs, now)) return;
     const { member } = entry;
     if (member.state === "suspect" || isGone(member)) {
       this.ping(node, member.address, now, accuser); // The ping carries the record with it.

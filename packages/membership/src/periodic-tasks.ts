@@ -1,6 +1,6 @@
 /**
  * The five recurring tasks of the membership protocol. `Membership` calls `run` when a task's timer fires, and the task
- * then sets its next timer with `outbox.arm`. The roster is this node's list of members.
+ * then sets its next timer with `outbox.scheduleTask`. The roster is this node's list of members.
  *
  *   probe       Suspects the members that did not respond in the last round, and pings the next few.
  *   gossip      Sends queued rumours (news about members) to a few random members. It pauses while there are none.
@@ -44,8 +44,8 @@ export class PeriodicTasks {
     this.#join(now);
     // No member is suspect yet, so there are no accusers.
     probe.beginRound(now, () => undefined);
-    outbox.arm("reconnect", config.reconnectIntervalMs, now);
-    outbox.arm("reap", config.reapIntervalMs, now);
+    outbox.scheduleTask("reconnect", config.reconnectIntervalMs, now);
+    outbox.scheduleTask("reap", config.reapIntervalMs, now);
   }
 
   run(kind: PeriodicTask, now: Now): void {
@@ -73,11 +73,11 @@ export class PeriodicTasks {
 
   #gossip(now: Now): void {
     const { config, rng, roster, outbox, health } = this.#components;
-    const peers = rng.shuffle(roster.present()).slice(0, config.gossipFanout);
+    const peers = rng.shuffle(roster.aliveOrSuspect()).slice(0, config.gossipFanout);
     // The outbox fills each empty datagram with rumours. Once none are left, the next rumour restarts the timer.
     for (const { address } of peers) if (outbox.hasRumours) outbox.send(address, [], now);
     if (!outbox.hasRumours || peers.length === 0) return;
-    outbox.arm("gossip", config.gossipIntervalMs * health.slowdown, now);
+    outbox.scheduleTask("gossip", config.gossipIntervalMs * health.slowdown, now);
   }
 
   #join(now: Now): void {
@@ -85,7 +85,7 @@ export class PeriodicTasks {
     for (const address of joinAddresses.next(roster)) {
       outbox.send(address, [{ kind: "roster-request" }], now);
     }
-    outbox.arm("join", joinAddresses.delayMs(), now);
+    outbox.scheduleTask("join", joinAddresses.nextBackoffMs(), now);
   }
 
   /**
@@ -95,13 +95,13 @@ export class PeriodicTasks {
    */
   #reconnect(now: Now): void {
     const { config, rng, roster, outbox } = this.#components;
-    const goneMember = rng.pick(roster.gone());
+    const goneMember = rng.pick(roster.deadOrLeft());
     const entry = goneMember === undefined ? undefined : roster.get(goneMember.nodeId);
     if (entry !== undefined) {
       const accusation = roster.rumourOf(entry, now);
       outbox.send(entry.member.address, [accusation, { kind: "roster-request" }], now);
     }
-    outbox.arm("reconnect", config.reconnectIntervalMs, now);
+    outbox.scheduleTask("reconnect", config.reconnectIntervalMs, now);
   }
 
   #reap(now: Now): void {
@@ -110,6 +110,6 @@ export class PeriodicTasks {
     // A partition can outlast a record, so the join task keeps contacting the dead ones among them.
     joinAddresses.noteForgotten(expiredMembers);
     flapDetector.review(now);
-    outbox.arm("reap", config.reapIntervalMs, now);
+    outbox.scheduleTask("reap", config.reapIntervalMs, now);
   }
 }

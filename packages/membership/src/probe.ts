@@ -65,8 +65,8 @@ export class Probe {
    * ping to a suspect includes.
    */
   beginRound(now: Now, accuserOf: (node: NodeId) => NodeId | undefined): void {
-    this.#outbox.arm("probe", this.#config.probeIntervalMs * (1 + this.#health.score), now);
-    const present = this.#roster.present();
+    this.#outbox.scheduleTask("probe", this.#config.probeIntervalMs * (1 + this.#health.score), now);
+    const present = this.#roster.aliveOrSuspect();
     for (let left = Math.min(this.#config.probesPerInterval, present.length); left > 0; left--) {
       const target = this.#probeOrder.next(present);
       // A new cycle can begin within a round, and may return a member that is already being probed.
@@ -81,7 +81,7 @@ export class Probe {
     const { directTimeoutMinMs, directTimeoutMaxMs } = this.#config;
     const timeoutMs = this.#roster.get(target.nodeId)?.rtt.timeoutMs(directTimeoutMinMs, directTimeoutMaxMs);
     const atMs = startedMs + (timeoutMs ?? directTimeoutMaxMs) * this.#health.slowdown;
-    this.#outbox.wake({ kind: "direct", atMs, seq }, now);
+    this.#outbox.setTimer({ kind: "direct", atMs, seq }, now);
   }
 
   /** Starts the indirect probe when the direct ack is overdue, because other members may still reach the target. */
@@ -99,7 +99,7 @@ export class Probe {
 
   /** Picks a few random live members to ping the target. */
   #chooseHelpers(target: NodeId): Member[] {
-    const others = this.#roster.present().filter(({ nodeId, state }) => state === "alive" && nodeId !== target);
+    const others = this.#roster.aliveOrSuspect().filter(({ nodeId, state }) => state === "alive" && nodeId !== target);
     // A member with an unanswered probe of its own may also be dead, so it is asked only if there are too few others.
     const silent = new Set([...this.#pending.values()].flatMap((it) => (it.answered ? [] : [it.target.nodeId])));
     const rank = ({ nodeId }: Member): number => (silent.has(nodeId) ? 1 : 0);

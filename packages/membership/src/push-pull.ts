@@ -29,12 +29,12 @@ export class PushPull {
    * Starts an exchange if the hash in a peer's ack differs from this node's. While rumours are still spreading, a
    * difference is expected, so it is ignored unless the last exchange was `exchangeAnywayMs` ago.
    */
-  compare(peer: Member, rosterHash: number, now: Now): void {
+  exchangeIfDifferent(peer: Member, rosterHash: number, now: Now): void {
     const { exchangeAnywayMs, exchangeIntervalMs } = this.#config;
     if (rosterHash === this.#roster.hash) return;
     if (this.#outbox.hasRumours && now.monotonicMs - this.#lastExchangeMs < exchangeAnywayMs) return;
-    // `tryAction` is a rate limit, which allows each action once per peer and interval.
-    if (!this.#roster.tryAction("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
+    // `tryRateLimitedAction` is a rate limit, which allows each action once per peer and interval.
+    if (!this.#roster.tryRateLimitedAction("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
     this.#lastExchangeMs = now.monotonicMs;
     this.#sendRoster(peer.address, [{ kind: "roster-request" }], now);
   }
@@ -43,7 +43,7 @@ export class PushPull {
    * Responds to a roster request. The request is ignored if the peer asks too often, or did not fit into the roster.
    */
   answer(peer: Member, now: Now): void {
-    if (this.#roster.tryAction("roster", peer.nodeId, this.#config.rosterIntervalMs, now))
+    if (this.#roster.tryRateLimitedAction("roster", peer.nodeId, this.#config.rosterIntervalMs, now))
       this.#sendRoster(peer.address, [], now);
   }
 

@@ -47,7 +47,7 @@ export class Receiver {
     const { roster, outbox, memberStates } = this.#components;
     const datagram = readValidDatagram(bytes, this.#components, now);
     if (typeof datagram === "string") {
-      outbox.refused(from, datagram);
+      outbox.reportRefusedDatagram(from, datagram);
       return;
     }
     const { sender, messages } = datagram;
@@ -103,7 +103,7 @@ export class Receiver {
       case "roster-request":
         return pushPull.answer(sender, now);
       case "rumour":
-        if (!memberStates.hearRumour(message, sender, now)) outbox.refused(from, "implausible");
+        if (!memberStates.hearRumour(message, sender, now)) outbox.reportRefusedDatagram(from, "implausible");
         return;
       default:
         return unreachable(message);
@@ -122,7 +122,7 @@ export class Receiver {
     relays.onAck(sender.nodeId, ack.seq, now);
     flapDetector.noteLag(sender.nodeId, ack.lagMs, now);
     // If the hashes show that the two rosters differ, the nodes exchange them.
-    pushPull.compare(sender, ack.rosterHash, now);
+    pushPull.exchangeIfDifferent(sender, ack.rosterHash, now);
   }
 
   #isLatestBoot({ nodeId, boot }: Member): boolean {

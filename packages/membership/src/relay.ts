@@ -46,7 +46,7 @@ export class Relays {
     const { directTimeoutMinMs, relayTimeoutMaxMs } = this.#config;
     const timeoutMs = this.#roster.get(target)?.rtt.timeoutMs(directTimeoutMinMs, relayTimeoutMaxMs);
     const atMs = now.monotonicMs + (timeoutMs ?? relayTimeoutMaxMs);
-    this.#outbox.wake({ kind: "relay", atMs, seq: ownSeq }, now);
+    this.#outbox.setTimer({ kind: "relay", atMs, seq: ownSeq }, now);
   }
 
   onAck(sender: NodeId, seq: number, now: Now): void {

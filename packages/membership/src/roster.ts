@@ -71,7 +71,7 @@ export class Roster {
 
   /** The number of present nodes, including this one. */
   get clusterSize(): number {
-    return this.present().length + 1;
+    return this.aliveOrSuspect().length + 1;
   }
 
   get(node: NodeId): RosterEntry | undefined {
@@ -89,12 +89,12 @@ export class Roster {
   }
 
   /** The other nodes that are alive or suspect, sorted by node id. */
-  present(): readonly Member[] {
+  aliveOrSuspect(): readonly Member[] {
     this.#present ??= this.all().filter((member) => !isGone(member));
     return this.#present;
   }
 
-  gone(): readonly Member[] {
+  deadOrLeft(): readonly Member[] {
     return (this.#gone ??= this.all().filter(isGone));
   }
 
@@ -133,7 +133,7 @@ export class Roster {
   /**
    * Rate-limits an action per node. Returns true, and records the action, if it was not taken in the last `everyMs`.
    */
-  tryAction(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
+  tryRateLimitedAction(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
     const entry = this.#entries.get(node);
     if (entry === undefined || now.monotonicMs - entry.lastActionMs[action] < everyMs) return false;
     entry.lastActionMs[action] = now.monotonicMs;

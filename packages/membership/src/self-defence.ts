@@ -28,8 +28,8 @@ export class SelfDefence {
       // A later start that is still alive must be a clone, and no record from this process could override it.
       if (!isGone(claim)) return false;
       // That start has died or left, so this process's number is too low, as after a start from an old disk with a
-      // clock that was set back. The others ignore it, so `outlived` asks for a restart with a higher number.
-      this.#outbox.outlived(claim.boot);
+      // clock that was set back. The others ignore it, so `requestRestartAbove` asks for a restart with a higher number.
+      this.#outbox.requestRestartAbove(claim.boot);
       return true;
     }
     const overridesOwnRecord = compareMembers(claim, self) > 0;
@@ -40,7 +40,7 @@ export class SelfDefence {
   #refute(claim: Member, reporter: Member, now: Now): void {
     this.#health.worsen(); // Being accused suggests that this node responds too slowly.
     this.#roster.refute(claim.incarnation);
-    this.#outbox.spread(this.#roster.self.nodeId, undefined, now);
+    this.#outbox.queueRumour(this.#roster.self.nodeId, undefined, now);
     this.#outbox.send(reporter.address, [], now); // Even an empty datagram has the new record in its header.
   }
 }

@@ -50,7 +50,7 @@ export class StallDetector {
     const { roster, outbox, health } = this.#components;
     const previousSlowdown = health.slowdown;
     health.noteDelay(lateMs, roster.clusterSize);
-    if (health.slowdown !== previousSlowdown) outbox.slowdown(health.slowdown);
+    if (health.slowdown !== previousSlowdown) outbox.reportSlowdown(health.slowdown);
   }
 
   #recoverFromStall(stallMs: number): void {

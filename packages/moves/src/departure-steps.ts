@@ -9,42 +9,42 @@
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasNotedRow, isSameApp, type NotedAt } from "./lives.js";
-import { followingNote as noteAboutSameMachine, step, stepAt, type Stepping } from "./steps.js";
+import { appOfNote, hasRowMatchingNote, isSameApp, type PlaceWithNote } from "./lives.js";
+import { noteAboutSameMachine, step, commonStepFields, type StepPlan } from "./steps.js";
 
 const WRITE_NOTE = "stay";
 const WRITE_NOTE_AND_DELETE_ROW = "depart";
 
 /** Plans the step for when iad still has the old row: iad writes its note, and deletes the row. */
-export function planDeparture(arrival: NotedAt, source: MachineAt): Stepping {
+export function planDeparture(arrival: PlaceWithNote, source: MachineAt): StepPlan {
   if (wouldArrivalNoteExpireFirst(arrival)) return planProlongingArrivalNote(arrival);
   const { app } = source;
-  return step({ ...stepAt(source, app), kind: WRITE_NOTE_AND_DELETE_ROW, note: goneNote(arrival, app) });
+  return step({ ...commonStepFields(source, app), kind: WRITE_NOTE_AND_DELETE_ROW, note: goneNote(arrival, app) });
 }
 
 /** Plans the step for when iad's old row is already deleted: iad only writes its note. fra's note names the app. */
-export function planGoneNote(arrival: NotedAt, source: MachineAt): Stepping {
+export function planGoneNote(arrival: PlaceWithNote, source: MachineAt): StepPlan {
   if (wouldArrivalNoteExpireFirst(arrival)) return planProlongingArrivalNote(arrival);
   const app = appOfNote(arrival);
-  return step({ ...stepAt(source, app), kind: WRITE_NOTE, note: goneNote(arrival, app) });
+  return step({ ...commonStepFields(source, app), kind: WRITE_NOTE, note: goneNote(arrival, app) });
 }
 
 /**
  * Normally fra's note is still unfinished (`open`), and cannot expire. But a finished note expires after a week. If fra
  * finished on Monday, and iad writes the backup on Friday, the backup would outlast fra's note by four days.
  */
-function wouldArrivalNoteExpireFirst(arrival: NotedAt): boolean {
+function wouldArrivalNoteExpireFirst(arrival: PlaceWithNote): boolean {
   const isExpiryRunning = arrival.note.open !== true;
   return isExpiryRunning && rowToBackUp(arrival) !== undefined;
 }
 
 /** Plans a step in fra that marks fra's note as unfinished again, so that the note cannot expire. */
-function planProlongingArrivalNote(arrival: NotedAt): Stepping {
-  return step({ ...stepAt(arrival, arrival.app), kind: WRITE_NOTE, note: { ...arrival.note, open: true } });
+function planProlongingArrivalNote(arrival: PlaceWithNote): StepPlan {
+  return step({ ...commonStepFields(arrival, arrival.app), kind: WRITE_NOTE, note: { ...arrival.note, open: true } });
 }
 
 /** Builds iad's note "gone to fra", with the backup in `row`. */
-function goneNote(arrival: NotedAt, app: string | undefined): MoveNote {
+function goneNote(arrival: PlaceWithNote, app: string | undefined): MoveNote {
   const moveNumber = arrival.note.number;
   const destination = arrival.region;
   const note = noteAboutSameMachine(arrival, moveNumber, "gone", destination);
@@ -54,6 +54,6 @@ function goneNote(arrival: NotedAt, app: string | undefined): MoveNote {
 }
 
 /** Returns fra's row. Undefined if the row has been deleted, or belongs to another machine with the same id. */
-function rowToBackUp(arrival: NotedAt): MachineRow | undefined {
-  return hasNotedRow(arrival) ? arrival.row : undefined;
+function rowToBackUp(arrival: PlaceWithNote): MachineRow | undefined {
+  return hasRowMatchingNote(arrival) ? arrival.row : undefined;
 }

@@ -7,7 +7,7 @@
  *   { app, writtenMs }   in addition, the row has not been written since
  */
 import type { MachineAt, RowRead } from "./in-region.js";
-import { hasNotedRow } from "./lives.js";
+import { hasRowMatchingNote } from "./lives.js";
 
 /**
  * Returns the condition for a step in one region. `asRead` is what the planner read in that region: the machine's row,
@@ -18,7 +18,7 @@ export function expectedRow(asRead: MachineAt, toleratesUpdates: boolean | undef
   const app = asRead.app ?? "";
   // A worker may keep updating its machine's row during a move, and that should not fail the step. But a write could
   // also be a new machine that reuses the id. So by default, updates are allowed only if the region's note identifies
-  // the row as the moving machine's (`hasNotedRow`).
-  const mayBeUpdated = toleratesUpdates ?? hasNotedRow(asRead);
+  // the row as the moving machine's (`hasRowMatchingNote`).
+  const mayBeUpdated = toleratesUpdates ?? hasRowMatchingNote(asRead);
   return mayBeUpdated ? { app } : { app, writtenMs: asRead.writtenMs };
 }

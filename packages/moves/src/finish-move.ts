@@ -16,19 +16,19 @@ import {
 import { planDeparture, planGoneNote } from "./departure-steps.js";
 import { lacksGoneNote } from "./gone-note.js";
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasNotedRow, isRowOf, type NotedAt } from "./lives.js";
-import type { Settling } from "./settling.js";
-import { step, stepAt } from "./steps.js";
+import { appOfNote, hasRowMatchingNote, hasRowOfSameMachine, type PlaceWithNote } from "./lives.js";
+import type { SettlementPlan } from "./settling.js";
+import { step, commonStepFields } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /**
  * Returns the next step or an obstacle, or undefined if the move is finished. `survey.places` has the row and the note
  * of every region that responded, and `survey.notes` only the entries with a note. `arrival` is fra's entry.
  */
-export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
+export function finishMove(survey: Survey, arrival: PlaceWithNote): SettlementPlan | undefined {
   const otherRegions = survey.places.filter((place) => place !== arrival);
-  // iad has the old row until step 1. `isRowOf` ignores the row of another machine that merely has the same id.
-  const regionWithOldRow = otherRegions.find((place) => isRowOf(place, arrival));
+  // iad has the old row until step 1. `hasRowOfSameMachine` ignores the row of another machine that merely has the same id.
+  const regionWithOldRow = otherRegions.find((place) => hasRowOfSameMachine(place, arrival));
 
   // Conflict: someone has deleted fra's row during the move. Step 1 could now delete the machine's only remaining row.
   if (regionWithOldRow !== undefined && wasNewRowDeletedEarly(arrival))
@@ -44,8 +44,8 @@ export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefin
 }
 
 /** Whether fra's row has been deleted while the move counts as unfinished. */
-function wasNewRowDeletedEarly(arrival: NotedAt): boolean {
-  const hasNewRow = hasNotedRow(arrival);
+function wasNewRowDeletedEarly(arrival: PlaceWithNote): boolean {
+  const hasNewRow = hasRowMatchingNote(arrival);
   if (hasNewRow) return false;
   // A move that an earlier release recorded always counts as unfinished. Only such notes lack the field `life`.
   const isFromEarlierRelease = arrival.note.life === undefined;
@@ -53,7 +53,11 @@ function wasNewRowDeletedEarly(arrival: NotedAt): boolean {
 }
 
 /** Plans a note that iad needs before step 2. Returns undefined in the normal case, in which no note is missing. */
-function addMissingNote(survey: Survey, arrival: NotedAt, otherRegions: readonly MachineAt[]): Settling | undefined {
+function addMissingNote(
+  survey: Survey,
+  arrival: PlaceWithNote,
+  otherRegions: readonly MachineAt[],
+): SettlementPlan | undefined {
   // If iad's row has disappeared without step 1, iad must still note "gone to fra".
   const withoutGoneNote = otherRegions.find((place) => lacksGoneNote(survey, place, arrival));
   if (withoutGoneNote !== undefined) return planGoneNote(arrival, withoutGoneNote);
@@ -66,10 +70,10 @@ function addMissingNote(survey: Survey, arrival: NotedAt, otherRegions: readonly
 }
 
 /** Plans step 2. Returns undefined if the move is already closed. */
-function closeMove(survey: Survey, arrival: NotedAt): Settling | undefined {
+function closeMove(survey: Survey, arrival: PlaceWithNote): SettlementPlan | undefined {
   const { open, ...closedNote } = arrival.note;
   if (open !== true) return undefined;
   if (!survey.isWhole) return { kind: "unread" }; // A region that has not responded may still have an old row.
-  // `stepAt` addresses the step to fra. The kind `stay` writes the note, and leaves the row as it is.
-  return step({ ...stepAt(arrival, appOfNote(arrival)), kind: "stay", note: closedNote });
+  // `commonStepFields` addresses the step to fra. The kind `stay` writes the note, and leaves the row as it is.
+  return step({ ...commonStepFields(arrival, appOfNote(arrival)), kind: "stay", note: closedNote });
 }

@@ -4,7 +4,7 @@
  * it first moved (the field `life`) and from where (`origin`). This file tells machines apart by those two facts.
  * Notes of earlier releases lack both.
  */
-import { isSameLife, type MoveNote, originOf, type RegionNote } from "@patina/endpoints";
+import { areAboutSameMachine, type MoveNote, regionOfCreation, type RegionNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
 
 export function namesFirstMove(note: MoveNote): boolean {
@@ -12,7 +12,7 @@ export function namesFirstMove(note: MoveNote): boolean {
 }
 
 export function isSameFirstMove(a: MoveNote, b: MoveNote): boolean {
-  return isSameLife(a, b) && a.origin === b.origin;
+  return areAboutSameMachine(a, b) && a.origin === b.origin;
 }
 
 /** Matches iad's "move 2, gone to fra" with fra's "move 2, here from iad", even if they name no first move. */
@@ -27,7 +27,7 @@ export function areEndsOfOneMove(a: RegionNote, b: RegionNote): boolean {
  * written at 09:00, it is the original, which a restore has brought back. If at 11:00, it is another machine.
  */
 export function isRowFromBeforeFirstMove(withRow: MachineAt, withNote: MachineAt & RegionNote): boolean {
-  const isInFirstRegion = originOf(withNote) === withRow.region;
+  const isInFirstRegion = regionOfCreation(withNote) === withRow.region;
   // For a note of an earlier release, the time at which it was written is used instead.
   const firstMoveMs = withNote.note.life ?? withNote.notedMs ?? Infinity;
   const rowWrittenMs = withRow.writtenMs ?? 0;

@@ -2,16 +2,16 @@
  * Decides which regions need a `gone` note, which records that a machine has moved away. After `m1` moves from iad to
  * fra, its old worker or a delayed move could create its row in iad again. iad's note "gone to fra" prevents that.
  */
-import { originOf } from "@patina/endpoints";
+import { regionOfCreation } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
 import {
   appOfNote,
-  hasExpired,
-  hasNotedRow,
+  hasNoteExpired,
+  hasRowMatchingNote,
   hasUnfinishedNoteAbout,
-  isNoted,
+  hasMoveNote,
   isSameApp,
-  type NotedAt,
+  type PlaceWithNote,
   visibleNoteAt,
 } from "./lives.js";
 import type { Survey } from "./survey.js";
@@ -20,10 +20,10 @@ import type { Survey } from "./survey.js";
  * Whether a region without the moved machine's row still has to note "gone to fra". `candidate` holds that region's row
  * and note for the id `m1`, if any. `arrival` holds fra's row, and fra's note "here, from iad".
  */
-export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival: NotedAt): boolean {
+export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival: PlaceWithNote): boolean {
   // The candidate still says, for example, "leaving for fra". The machine has arrived, so that note must be replaced.
   if (hasUnfinishedNoteAbout(candidate, arrival)) return true;
-  if (hasExpired(arrival)) return false; // Notes are needed for only a week after the move has finished.
+  if (hasNoteExpired(arrival)) return false; // Notes are needed for only a week after the move has finished.
   // A region stores only one note per id. If another machine named `m1` uses the id, that machine takes priority.
   if (isIdUsedByAnotherMachine(allRegions, candidate, appOfNote(arrival))) return false;
 
@@ -42,10 +42,10 @@ function isIdUsedByAnotherMachine(allRegions: Survey, candidate: MachineAt, app:
   const hasSameAppReusedId = candidate.row !== undefined && isSameApp(candidate.app, app);
   if (hasSameAppReusedId) return true;
   // Another app's `m1` is in this region, and the region's note describes a move of that machine.
-  const isNoteAboutLocalRow = hasNotedRow(candidate);
+  const isNoteAboutLocalRow = hasRowMatchingNote(candidate);
   if (isNoteAboutLocalRow) return true;
   // Even without a row here, another app's `m1` may still need this region's note for its own move.
-  return allRegions.isReserved(candidate, app);
+  return allRegions.isNoteReservedForOtherApp(candidate, app);
 }
 
 /** Returns the move number in the region's note, or 0 if the region has no note. */
@@ -54,15 +54,15 @@ function lastRecordedMove({ note }: MachineAt): number {
 }
 
 function hasUnexpiredNote(candidate: MachineAt): boolean {
-  return isNoted(candidate) && !hasExpired(candidate);
+  return hasMoveNote(candidate) && !hasNoteExpired(candidate);
 }
 
 /**
  * Returns the region in which the machine was created. A week after the machine's first move, the result becomes
  * undefined, so that the first region can reuse the id.
  */
-export function firstRegionOf(arrival: NotedAt): string | undefined {
+export function firstRegionOf(arrival: PlaceWithNote): string | undefined {
   const unexpiredFields = visibleNoteAt(arrival);
   if (unexpiredFields === undefined) return undefined;
-  return originOf({ region: arrival.region, note: unexpiredFields });
+  return regionOfCreation({ region: arrival.region, note: unexpiredFields });
 }

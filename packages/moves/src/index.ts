@@ -19,5 +19,5 @@ export {
 } from "./in-region.js";
 export { type MovePlan, planMove } from "./plan.js";
 export { planSettling } from "./settle.js";
-export type { Settling } from "./settling.js";
+export type { SettlementPlan } from "./settling.js";
 export type { MoveStep } from "./steps.js";

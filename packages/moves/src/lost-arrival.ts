@@ -7,22 +7,29 @@
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasExpired, isRowOf, isSameApp, type NotedAt, hasUnfinishedNoteAbout } from "./lives.js";
-import type { Settling } from "./settling.js";
-import { followingNote, stepAt, step } from "./steps.js";
+import {
+  appOfNote,
+  hasNoteExpired,
+  hasRowOfSameMachine,
+  isSameApp,
+  type PlaceWithNote,
+  hasUnfinishedNoteAbout,
+} from "./lives.js";
+import type { SettlementPlan } from "./settling.js";
+import { noteAboutSameMachine, commonStepFields, step } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /**
  * Returns the step to perform in fra, a conflict (`occupied`), or undefined if there is nothing to do. `survey` has
  * every region's response. iad's note must be the latest note about the machine.
  */
-export function recoverArrival(survey: Survey, source: NotedAt): Settling | undefined {
+export function planArrivalRecovery(survey: Survey, source: PlaceWithNote): SettlementPlan | undefined {
   const { region, row: copy } = source.note;
   const destination = survey.at(region);
   // The arrival is lost if fra has responded, but has no note of this move or of a later move.
   if (destination === undefined || !survey.isArrivalLost(source)) return undefined;
   // iad's note expires after a week. Ignore an expired note, unless fra still has a move of this machine to finish.
-  const isNoteExpired = hasExpired(source);
+  const isNoteExpired = hasNoteExpired(source);
   if (isNoteExpired && !hasUnfinishedNoteAbout(destination, source)) return undefined;
 
   // fra lacks the current row, so recreate the row from iad's copy. Without a usable copy, the row stays lost, but
@@ -38,27 +45,27 @@ export function recoverArrival(survey: Survey, source: NotedAt): Settling | unde
 }
 
 /** Plans a step that writes the row and the note in fra. The step fails if fra's state has changed meanwhile. */
-function restoreRowAndNote(destination: MachineAt, source: NotedAt, row: MachineRow): Settling {
+function restoreRowAndNote(destination: MachineAt, source: PlaceWithNote, row: MachineRow): SettlementPlan {
   const copiedAtMs = destination.nowMs ?? 0;
   const note = { ...arrivalNote(source), copied: copiedAtMs };
-  return step({ ...stepAt(destination, appOfNote(source)), kind: "arrive", row, note });
+  return step({ ...commonStepFields(destination, appOfNote(source)), kind: "arrive", row, note });
 }
 
 /** Plans a step that writes only fra's note, so that the arrival no longer counts as lost. */
-function restoreNoteOnly(destination: MachineAt, source: NotedAt): Settling {
-  return step({ ...stepAt(destination, appOfNote(source)), kind: "stay", note: arrivalNote(source) });
+function restoreNoteOnly(destination: MachineAt, source: PlaceWithNote): SettlementPlan {
+  return step({ ...commonStepFields(destination, appOfNote(source)), kind: "stay", note: arrivalNote(source) });
 }
 
 /** Rebuilds the lost note, "here, from iad". It stays `open` until a later step finishes the move. */
-function arrivalNote(source: NotedAt): MoveNote {
-  return { ...followingNote(source, source.note.number, "here", source.region), open: true };
+function arrivalNote(source: PlaceWithNote): MoveNote {
+  return { ...noteAboutSameMachine(source, source.note.number, "here", source.region), open: true };
 }
 
 /** Whether fra's row dates from before the move, and exists only because the restore has brought it back. */
-function hasOutdatedRow(destination: MachineAt, source: NotedAt): boolean {
+function hasOutdatedRow(destination: MachineAt, source: PlaceWithNote): boolean {
   // fra has no record of this move, so this move did not create fra's row. If the row belongs to the moved machine
   // nevertheless, the machine has run in fra before, and the row dates from that time.
-  const isRowOfMovedMachine = isRowOf(destination, source);
+  const isRowOfMovedMachine = hasRowOfSameMachine(destination, source);
   if (isRowOfMovedMachine) return true;
   // Otherwise, compare times. fra had no row when the machine arrived, so any row older than iad's note is outdated.
   const predatesMove = (destination.writtenMs ?? Infinity) < (source.notedMs ?? 0);

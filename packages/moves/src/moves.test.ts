@@ -1,5 +1,11 @@
 /** Single rules of moves, and the notes of release b5eda3d. `ops/sim/src/explore/moves/` plays whole histories. */
-import { type MachineRow, type MoveNote, placesOf, type RegionMachines, withTrustedCopies } from "@patina/endpoints";
+import {
+  type MachineRow,
+  type MoveNote,
+  locateMachines,
+  type RegionMachines,
+  withTrustedCopies,
+} from "@patina/endpoints";
 import { describe, expect, test } from "vitest";
 import {
   type MachineAt,
@@ -21,7 +27,7 @@ function answerOf({ region, row, note }: MachineAt): RegionMachines {
   return { region, instances: row === undefined ? [] : [row], ...(note && { moves: { m: note } }) };
 }
 
-const listed = (...places: MachineAt[]): string[] => placesOf(places.map(answerOf)).map(({ region }) => region);
+const listed = (...places: MachineAt[]): string[] => locateMachines(places.map(answerOf)).map(({ region }) => region);
 const plan = (to: string, ...places: MachineAt[]) => planMove(places, { to, isWhole: true });
 
 const leaving = at("iad", "web", { number: 1, state: "leaving", region: "fra" });
@@ -88,7 +94,7 @@ test("a copy stands in for a region that the index does not list yet, or for a r
   const after = (ms: number): RegionMachines =>
     answerOf({ ...gone, note: gone.note && visibleNote({ note: gone.note, app: "web", atMs: 0 }, ms) });
   const counts = (ms: number): number[] =>
-    [after(ms), withTrustedCopies(after(ms))].map((answer) => placesOf([answer]).length);
+    [after(ms), withTrustedCopies(after(ms))].map((answer) => locateMachines([answer]).length);
   expect([0, MOVE_INDEXED_AFTER_MS, MOVE_COPY_FOR_MS].map(counts)).toEqual([
     [1, 1],
     [0, 1],

@@ -4,10 +4,10 @@
  * region stores only one note per id, so moving another app's `m1` would overwrite the note.
  */
 import { isRecentMove, isUnfinished } from "./in-region.js";
-import { type NotedAt, storedNoteAt, visibleNoteAt } from "./lives.js";
+import { type PlaceWithNote, storedNoteAt, visibleNoteAt } from "./lives.js";
 
 /** Whether lookups need the note in `place`, which is one region. `allNotes` has every region's note for that id. */
-export function isNeededByLookups(place: NotedAt, allNotes: readonly NotedAt[]): boolean {
+export function isNeededByLookups(place: PlaceWithNote, allNotes: readonly PlaceWithNote[]): boolean {
   // Lookups need a note until its move has finished. They also need a note for ten minutes after it was written,
   // because they may still be using responses from before the move.
   if (isUnfinished(place.note)) return true;

@@ -11,11 +11,11 @@
  * what was read, so an interrupted move continues where it stopped.
  */
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasNotedRow, isNoted, hasExpired, isSameApp, type NotedAt } from "./lives.js";
-import { settleLives } from "./settle.js";
-import type { Settling } from "./settling.js";
+import { appOfNote, hasRowMatchingNote, hasMoveNote, hasNoteExpired, isSameApp, type PlaceWithNote } from "./lives.js";
+import { planSettlingFromNotes } from "./settle.js";
+import type { SettlementPlan } from "./settling.js";
 import { planArrival, planLeaving } from "./start-move.js";
-import { keepMachineAt, step, firstNote, type MoveStep, stepAt } from "./steps.js";
+import { planKeepingMachineAt, step, firstNote, type MoveStep, commonStepFields } from "./steps.js";
 import { Survey } from "./survey.js";
 
 export interface MoveRequest {
@@ -29,7 +29,7 @@ export interface MoveRequest {
 
 export type MovePlan =
   /** The next step, or an obstacle: several machines have the id, or another machine is in the way. */
-  | Exclude<Settling, { readonly kind: "orphaned" | "unread" }>
+  | Exclude<SettlementPlan, { readonly kind: "orphaned" | "unread" }>
   | { readonly kind: "done" }
   /** No region has the machine. */
   | { readonly kind: "absent" }
@@ -45,15 +45,17 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
   // `machine` is the place that has the machine's current row, as opposed to an old row that a move has left behind.
-  const [machine, ...otherMachines] = survey.machines().filter((it) => isSameApp(it.app, request.app));
+  const [machine, ...otherMachines] = survey.placesWithCurrentRow().filter((it) => isSameApp(it.app, request.app));
   if (machine !== undefined && otherMachines.length > 0)
     return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
-  // Several machines may have used the id in turn. `heads` returns the place with each machine's latest note.
-  const latestNotes = survey.heads().filter((place) => isSameApp(appOfNote(place), app));
+  // Several machines may have used the id in turn. `latestNotePerMachine` returns the place with each machine's latest note.
+  const latestNotes = survey.latestNotePerMachine().filter((place) => isSameApp(appOfNote(place), app));
 
-  // If the machine is already leaving, `arrive` is next. `hasNotedRow` checks that the note is about this machine.
-  const source = latestNotes.find((place) => place === machine && place.note.state === "leaving" && hasNotedRow(place));
+  // If the machine is already leaving, `arrive` is next. `hasRowMatchingNote` checks that the note is about this machine.
+  const source = latestNotes.find(
+    (place) => place === machine && place.note.state === "leaving" && hasRowMatchingNote(place),
+  );
   const continuation = source && planWhileLeaving(survey, source, to);
   if (continuation !== undefined) return continuation;
 
@@ -70,7 +72,7 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
  * Plans for a machine that is already leaving iad for fra. A request for fra continues the move, a request for iad
  * cancels the move, and a request for any other region fails.
  */
-function planWhileLeaving(survey: Survey, source: NotedAt, requested: MachineAt): MovePlan | undefined {
+function planWhileLeaving(survey: Survey, source: PlaceWithNote, requested: MachineAt): MovePlan | undefined {
   const leavingFor = source.note.region;
   const isAskedToStay = requested.region === source.region;
   if (isAskedToStay) {
@@ -84,10 +86,10 @@ function planWhileLeaving(survey: Survey, source: NotedAt, requested: MachineAt)
 }
 
 /** Plans a step that replaces iad's note `leaving` with a newer note `here`, so that the machine stays in iad. */
-function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
+function cancelMoveFrom(survey: Survey, source: PlaceWithNote): MovePlan {
   const placeToKeep = source;
   const abandonedDestination = source.note.region;
-  return keepMachineAt(survey, source, placeToKeep, abandonedDestination);
+  return planKeepingMachineAt(survey, source, placeToKeep, abandonedDestination);
 }
 
 /**
@@ -96,12 +98,12 @@ function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
  */
 function finishOrCancelOpenMoves(
   survey: Survey,
-  latestNotes: readonly NotedAt[],
+  latestNotes: readonly PlaceWithNote[],
   to: MachineAt,
   machine: MachineAt | undefined,
 ): MovePlan | undefined {
-  // `settleLives` proposes a step without knowing the request. The three cases below override the proposal.
-  const proposal = settleLives(survey, latestNotes);
+  // `planSettlingFromNotes` proposes a step without knowing the request. The three cases below override the proposal.
+  const proposal = planSettlingFromNotes(survey, latestNotes);
   if (proposal === undefined) return undefined;
   // A move that only waits for an unreachable region does not hold up this request.
   if (proposal.kind === "unread") return undefined;
@@ -117,9 +119,13 @@ function finishOrCancelOpenMoves(
  * Whether the request sends the machine back to the region that it is still leaving. For example, the machine has
  * arrived in fra, and the proposed step would delete iad's old row, but the requested region (`to`) is iad.
  */
-function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
+function isTurningBack(
+  { kind, region, note }: MoveStep,
+  to: MachineAt,
+  machine: MachineAt | undefined,
+): to is PlaceWithNote {
   const deletesRequestedRow = kind === "depart" && region === to.region;
-  if (!deletesRequestedRow || !isNoted(to)) return false;
+  if (!deletesRequestedRow || !hasMoveNote(to)) return false;
   const { region: movedTo, number: moveNumber } = note; // The step would note "gone to fra, in move 3".
   const hasArrivedElsewhere = machine?.region === movedTo;
   const isSameMove = to.note.number === moveNumber && to.note.region === movedTo;
@@ -133,9 +139,9 @@ function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine:
  * step that replaces the note, which frees the id for a new machine.
  */
 function planForAbsentMachine(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
-  if (!isNoted(to) || hasExpired(to)) return { kind: "absent" };
+  if (!hasMoveNote(to) || hasNoteExpired(to)) return { kind: "absent" };
   const isIdBlocked = to.note.state === "gone" && isSameApp(appOfNote(to), app);
   if (!isIdBlocked || !survey.isWhole) return { kind: "absent" };
-  const newMachineNote = firstNote(to, survey.nextNumber, "here", to.region);
-  return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note: newMachineNote }); // `stay` writes only the note.
+  const newMachineNote = firstNote(to, survey.nextMoveNumber, "here", to.region);
+  return step({ ...commonStepFields(to, appOfNote(to)), kind: "stay", note: newMachineNote }); // `stay` writes only the note.
 }

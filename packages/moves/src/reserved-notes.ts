@@ -4,17 +4,17 @@
  * This file keeps a move of blog's `m1` from overwriting a note that shop still needs.
  */
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasExpired, isNoted, isSameApp, type NotedAt } from "./lives.js";
+import { appOfNote, hasNoteExpired, hasMoveNote, isSameApp, type PlaceWithNote } from "./lives.js";
 import { isNeededByLookups } from "./needed-notes.js";
 
 /** The notes about one machine id. Each entry has a `note`, and the `region` that stores it. */
 interface NotesOfId {
-  readonly allNotes: readonly NotedAt[];
+  readonly allNotes: readonly PlaceWithNote[];
   /**
    * The source region's note for each move that the destination has lost. For example, iad says "gone to fra", but a
    * restore has removed fra's note of the arrival.
    */
-  readonly movesToRepeat: readonly NotedAt[];
+  readonly movesToRepeat: readonly PlaceWithNote[];
 }
 
 /** Whether another app's move forbids `app` to write a note in a region. `target` has that region's current note. */
@@ -30,12 +30,12 @@ export function isReservedForOtherApp(
     const startsOrEndsAtTarget = source === target || source.note.region === target.region;
     if (startsOrEndsAtTarget && isUnexpiredNoteOfOtherApp(source, app)) return true;
   }
-  if (!isNoted(target)) return false; // There is no note to overwrite.
+  if (!hasMoveNote(target)) return false; // There is no note to overwrite.
   // Lookups need a note during its move and for ten minutes afterwards, or up to a week in the machine's first region.
   return isUnexpiredNoteOfOtherApp(target, app) && isNeededByLookups(target, allNotes);
 }
 
 /** A note expires a week after its move has finished, and then reserves nothing. */
-function isUnexpiredNoteOfOtherApp(noted: NotedAt, app: string | undefined): boolean {
-  return !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
+function isUnexpiredNoteOfOtherApp(noted: PlaceWithNote, app: string | undefined): boolean {
+  return !isSameApp(appOfNote(noted), app) && !hasNoteExpired(noted);
 }

@@ -3,10 +3,10 @@
  * An interrupted move must be finished or cancelled, which is called settling. This is the result of planning that:
  * the next step, or an obstacle.
  */
-import type { MoveStep, Stepping } from "./steps.js";
+import type { MoveStep, StepPlan } from "./steps.js";
 
-export type Settling =
-  | Stepping
+export type SettlementPlan =
+  | StepPlan
   /** Several regions have different machines with this id. */
   | { readonly kind: "ambiguous"; readonly regions: readonly string[] }
   /** The region has another app's machine with this id, or still needs that app's note. */

@@ -13,7 +13,7 @@
 import type { MachineRow, MoveNote, RegionNote } from "@patina/endpoints";
 import { expectedRow } from "./expected-row.js";
 import type { MachineAt, RowRead } from "./in-region.js";
-import { type NotedAt, appOfNote } from "./lives.js";
+import { type PlaceWithNote, appOfNote } from "./lives.js";
 import type { Survey } from "./survey.js";
 
 /** One transaction in `region`. It is rejected if that region's row or note has changed since it was read. */
@@ -30,12 +30,12 @@ export type MoveStep = {
 );
 
 /** What a planner returns if it has found a next step, rather than an obstacle. */
-export interface Stepping {
+export interface StepPlan {
   readonly kind: "step";
   readonly step: MoveStep;
 }
 
-export function step(next: MoveStep): Stepping {
+export function step(next: MoveStep): StepPlan {
   return { kind: "step", step: next };
 }
 
@@ -43,7 +43,7 @@ export function step(next: MoveStep): Stepping {
  * Builds the fields that all steps share. `place` is one region's row and note, as they were read. With
  * `toleratesUpdates`, the step stays valid even if the machine's worker updates the row before the step runs.
  */
-export function stepAt(
+export function commonStepFields(
   place: MachineAt,
   app: string | undefined,
   options?: { readonly toleratesUpdates: boolean },
@@ -66,7 +66,7 @@ export function firstNote(place: MachineAt, number: number, state: MoveNote["sta
 }
 
 /** Builds a later note about the same machine, which therefore keeps `life` and `origin`. */
-export function followingNote(
+export function noteAboutSameMachine(
   previous: RegionNote,
   number: number,
   state: MoveNote["state"],
@@ -81,8 +81,13 @@ export function followingNote(
  * Plans a step that makes lookups use the row in `home`. For example, to cancel move 3 from iad to fra, iad notes "move
  * 4: here, from fra", as if the machine had come back.
  */
-export function keepMachineAt(allRegions: Survey, latestNote: NotedAt, home: MachineAt, fromRegion: string): Stepping {
-  const arrivalNote = followingNote(latestNote, allRegions.nextNumber, "here", fromRegion);
+export function planKeepingMachineAt(
+  allRegions: Survey,
+  latestNote: PlaceWithNote,
+  home: MachineAt,
+  fromRegion: string,
+): StepPlan {
+  const arrivalNote = noteAboutSameMachine(latestNote, allRegions.nextMoveNumber, "here", fromRegion);
   // The note is `open`, as after `arrive`, so it cannot expire. The kind is `stay`, because the row needs no writing.
-  return step({ ...stepAt(home, appOfNote(latestNote)), kind: "stay", note: { ...arrivalNote, open: true } });
+  return step({ ...commonStepFields(home, appOfNote(latestNote)), kind: "stay", note: { ...arrivalNote, open: true } });
 }

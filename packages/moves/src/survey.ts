@@ -8,9 +8,9 @@
  * Usually all of this is about one machine. But an id can be reused, and two apps can each have a machine `m1`, so the
  * rows and notes may be about several machines.
  */
-import { homeOf, latestFirst, type RegionNote } from "@patina/endpoints";
+import { currentRegionOf, latestFirst, type RegionNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
-import { isNoted, isRowOf, isSameMachine, type NotedAt } from "./lives.js";
+import { hasMoveNote, hasRowOfSameMachine, isSameMachine, type PlaceWithNote } from "./lives.js";
 import { isReservedForOtherApp } from "./reserved-notes.js";
 
 export class Survey {
@@ -19,12 +19,12 @@ export class Survey {
   /** Every region of the fleet has answered. */
   readonly isWhole: boolean;
   /** The places that have a note, with the latest note first. */
-  readonly notes: readonly NotedAt[];
+  readonly notes: readonly PlaceWithNote[];
 
   constructor(places: readonly MachineAt[], isWhole: boolean) {
     this.places = places;
     this.isWhole = isWhole;
-    this.notes = places.filter(isNoted).sort(latestFirst);
+    this.notes = places.filter(hasMoveNote).sort(latestFirst);
   }
 
   at(region: string | undefined): MachineAt | undefined {
@@ -32,7 +32,7 @@ export class Survey {
   }
 
   /** The number for the next move. */
-  get nextNumber(): number {
+  get nextMoveNumber(): number {
     return (this.notes[0]?.note.number ?? 0) + 1;
   }
 
@@ -40,18 +40,18 @@ export class Survey {
    * Returns one place for each machine that has used this id: the place with that machine's latest note. The machine
    * that moved longest ago comes first.
    */
-  heads(): NotedAt[] {
-    const isLatest = (noted: NotedAt): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
+  latestNotePerMachine(): PlaceWithNote[] {
+    const isLatest = (noted: PlaceWithNote): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
     return this.notes.filter(isLatest).reverse();
   }
 
   /** Returns the places that have a machine's current row, as opposed to an old row that a move has left behind. */
-  machines(): MachineAt[] {
+  placesWithCurrentRow(): MachineAt[] {
     return this.places.filter((place) => {
       if (place.row === undefined) return false;
-      const latestNoteAboutRow = this.notes.find((noted) => isRowOf(place, noted));
+      const latestNoteAboutRow = this.notes.find((noted) => hasRowOfSameMachine(place, noted));
       if (latestNoteAboutRow === undefined) return true; // No move of this machine is recorded.
-      const currentRegion = homeOf(latestNoteAboutRow); // This is fra for both notes in the example above.
+      const currentRegion = currentRegionOf(latestNoteAboutRow); // This is fra for both notes in the example above.
       return currentRegion === place.region;
     });
   }
@@ -68,8 +68,8 @@ export class Survey {
    * A region stores only one note per id. Returns whether `app` must not write it, because another app's machine needs
    * it unchanged, either for lookups or as the evidence of a lost arrival.
    */
-  isReserved(place: MachineAt, app: string | undefined): boolean {
-    const movesToRepeat = this.heads().filter((latest) => this.isArrivalLost(latest));
+  isNoteReservedForOtherApp(place: MachineAt, app: string | undefined): boolean {
+    const movesToRepeat = this.latestNotePerMachine().filter((latest) => this.isArrivalLost(latest));
     return isReservedForOtherApp(place, app, { allNotes: this.notes, movesToRepeat });
   }
 }

@@ -32,8 +32,9 @@ const clusters = new Map<string, string>();
  * be read.
  */
 export function useCaller({ regions, global, identity }: Fleet, env: Environment): void {
-  for (const [region, agents] of Object.entries(regions)) for (const { api } of agents) learnApi(api, region);
-  for (const { api } of global) learnApi(api, "global");
+  for (const [region, agents] of Object.entries(regions))
+    for (const { api } of agents) rememberClusterOfUrl(api, region);
+  for (const { api } of global) rememberClusterOfUrl(api, "global");
   const caller = callerIn(identity === undefined ? env : { ...env, PATINA_IDENTITY: identity });
   useIdentity(caller);
   // Read the CA files now, because a failure during the first request would look like an agent that is down.
@@ -57,7 +58,7 @@ export function useOnlySockets(): void {
 }
 
 /** Records which cluster an agent's URL belongs to, so that requests to it use that cluster's credential. */
-export function learnApi(api: string, cluster: string): void {
+export function rememberClusterOfUrl(api: string, cluster: string): void {
   clusters.set(api.replace(/\/$/, ""), cluster);
 }
 

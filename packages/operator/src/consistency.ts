@@ -32,7 +32,7 @@ export async function digestsOf(cluster: string, agents: readonly FleetAgent[]):
 }
 
 /** Whether all agents have responded, and have the same digest. */
-export function isEqual(digests: readonly AgentDigest[]): boolean {
+export function doAllDigestsMatch(digests: readonly AgentDigest[]): boolean {
   const [first] = digests;
   return first?.digest !== undefined && digests.every(({ digest }) => digest === first.digest);
 }
@@ -70,7 +70,7 @@ export async function waitUntilConsistent(
 async function inconsistencyOf(fleet: Fleet, router: PatinaClient): Promise<string | undefined> {
   for (const [cluster, agents] of [...Object.entries(fleet.regions), ["global", fleet.global] as const]) {
     const digests = await digestsOf(cluster, agents);
-    if (!isEqual(digests)) return `${cluster}: the agents' digests differ`;
+    if (!doAllDigestsMatch(digests)) return `${cluster}: the agents' digests differ`;
   }
   const index = await checkIndex(fleet, router);
   if (isIndexCorrect(index)) return undefined;

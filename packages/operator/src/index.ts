@@ -4,8 +4,15 @@
  * not depend on the files on an agent's host.
  */
 export { type QueryTargets, bestQueryTargets, findFleetAgent, wholeFleetTargets } from "./query-targets.js";
-export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller, useOnlySockets } from "./caller.js";
-export { type AgentDigest, digestsOf, isEqual, waitUntil, waitUntilConsistent } from "./consistency.js";
+export {
+  authoritiesOfCaller,
+  callerName,
+  certificateFor,
+  rememberClusterOfUrl,
+  useCaller,
+  useOnlySockets,
+} from "./caller.js";
+export { type AgentDigest, digestsOf, doAllDigestsMatch, waitUntil, waitUntilConsistent } from "./consistency.js";
 export { checkIndex, type IndexCheck, isIndexCorrect, persistentIndexErrors, regionOfEntry } from "./index-check.js";
 export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.js";
 export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable, rememberEntryAgent } from "./find-agent.js";

@@ -8,7 +8,7 @@
 import { AppError } from "@patina/base";
 import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
 import { isDenied } from "./find-agent.js";
-import { APP_COLUMN, type MoveState, isDefiniteRejection, sendStep, type Region } from "./move-regions.js";
+import { APP_COLUMN, type MoveState, isDefiniteRejection, sendStep, type RegionConnection } from "./move-regions.js";
 import type { MoveMachine } from "./move-request.js";
 
 /**
@@ -21,7 +21,7 @@ export const REGISTRAR_ROW_ID = /^([^/]+)\/(?:docker|file|consul)\//;
  * Rejects moving a row that a registrar manages, because no registrar would ever update or delete it afterwards. The
  * row may still follow its own worker into another region.
  */
-export function refuseRegistered(states: readonly MoveState[], { id, to: toWorker }: MoveMachine): void {
+export function assertNotRegistrarManaged(states: readonly MoveState[], { id, to: toWorker }: MoveMachine): void {
   const currentWorkers = states.filter(({ row }) => row !== null).map(({ worker }) => worker);
   // The rows that the Kubernetes registrar writes have no worker.
   const isManagedPod = id.startsWith("k8s/") && currentWorkers.some((worker) => (worker ?? NO_WORKER) === NO_WORKER);
@@ -50,7 +50,7 @@ export function refuseRegistered(states: readonly MoveState[], { id, to: toWorke
 }
 
 /** Rejects `--set` for the id, app and worker columns, which identify the machine and its owner. */
-export function refuseFixedColumns(states: readonly MoveState[], { set }: MoveMachine): void {
+export function assertColumnsSettable(states: readonly MoveState[], { set }: MoveMachine): void {
   for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of states) {
     const fixed = ["id", app, worker].map((name) => name.toLowerCase());
     const column = Object.keys(set).find((name) => fixed.includes(name.toLowerCase()));
@@ -66,7 +66,7 @@ export function refuseFixedColumns(states: readonly MoveState[], { set }: MoveMa
  * there. This sends a request with an empty machine id, which cannot change anything. The agent checks the permission
  * first, so a rejection for any other reason shows that the caller may write.
  */
-export async function assertMayWrite(target: Region): Promise<void> {
+export async function assertMayWrite(target: RegionConnection): Promise<void> {
   try {
     await sendStep(target, { kind: "take", id: "" });
   } catch (thrown) {

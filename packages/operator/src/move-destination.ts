@@ -5,13 +5,13 @@
 import { isUntrusted } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { isUnreachable } from "./find-agent.js";
-import { atWorker, openRegion, type Region } from "./move-regions.js";
+import { connectToWorkerIfUp, openRegion, type RegionConnection } from "./move-regions.js";
 import type { MoveMachine } from "./move-request.js";
 
 const WORKERS_IN_HINT_MAX = 20;
 
 /** Connects to each region of the fleet, and leaves out those that are unreachable. */
-export async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): Promise<Region[]> {
+export async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): Promise<RegionConnection[]> {
   const opened = Object.keys(fleet.regions).map(async (name) => {
     try {
       return [await openRegion(fleet, name)];
@@ -27,15 +27,18 @@ export async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "s
 }
 
 /** Returns the destination region, with a client for the agent of the worker `to`. Throws unless that agent is up. */
-export function findDestination(regions: readonly Region[], { to, region, fleet }: MoveMachine): Region {
+export function findDestination(
+  regions: readonly RegionConnection[],
+  { to, region, fleet }: MoveMachine,
+): RegionConnection {
   const searched = region === undefined ? regions : regions.filter(({ name }) => name === region);
   const candidates = searched.filter(({ workers }) => workers.some(({ worker }) => worker === to));
   if (candidates.length > 1) {
     const names = candidates.map(({ name }) => name).join(" and ");
     throw new AppError("bad-request", `${names} have a worker ${to}`, { hint: "Add --region." });
   }
-  // `atWorker` points the region's client at that worker's agent, and returns undefined if the worker is down.
-  const target = candidates[0] && atWorker(candidates[0], to);
+  // `connectToWorkerIfUp` points the region's client at that worker's agent, and returns undefined if the worker is down.
+  const target = candidates[0] && connectToWorkerIfUp(candidates[0], to);
   if (target !== undefined) return target;
   if (candidates.length > 0)
     throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);

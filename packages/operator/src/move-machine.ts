@@ -11,19 +11,19 @@ import { AppError, asAppError, must } from "@patina/base";
 import { isUnfinished, planMove } from "@patina/moves";
 import { isDenied } from "./find-agent.js";
 import { mapLimited } from "./map-limited.js";
-import { refuseRegistered, refuseFixedColumns, assertMayWrite } from "./move-checks.js";
+import { assertNotRegistrarManaged, assertColumnsSettable, assertMayWrite } from "./move-checks.js";
 import { openRegions, findDestination } from "./move-destination.js";
 import { type Progress, cancelOrExplain, impossibleMoveError } from "./move-errors.js";
 import {
-  atOwner,
-  effectOf,
+  preferOwnerConnection,
+  progressMessageOf,
   type MoveState,
   isDefiniteRejection,
-  performStep,
+  tryPerformStep,
   toMachineAt,
   sendStep,
   readMoveState,
-  type Region,
+  type RegionConnection,
   STEPS_MAX,
 } from "./move-regions.js";
 import { findCancelledMove, trafficWarnings } from "./move-report.js";
@@ -70,17 +70,20 @@ export async function moveMachines(
   return failures;
 }
 
-/** Moves one machine. Each `Region` is a connection to one agent of that region. */
-async function moveOverConnections(reachableRegions: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
+/** Moves one machine. Each `RegionConnection` is a connection to one agent of that region. */
+async function moveOverConnections(
+  reachableRegions: readonly RegionConnection[],
+  move: MoveMachine,
+): Promise<MovedMachine> {
   const target = findDestination(reachableRegions, move);
   // `target` connects to the new worker. In the source region, connect to the machine's current worker if it is up.
   // Competing moves then send their steps to the same agent, and that agent lets only one move succeed.
   const regions = await Promise.all(
-    reachableRegions.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
+    reachableRegions.map(async (it) => (it.name === target.name ? target : preferOwnerConnection(it, move))),
   );
   const initialStates = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
-  refuseRegistered(initialStates, move); // `patina register` would no longer maintain a row of its own after a move.
-  refuseFixedColumns(initialStates, move); // `--set` must not change the id, the app or the worker.
+  assertNotRegistrarManaged(initialStates, move); // `patina register` would no longer maintain a row of its own after a move.
+  assertColumnsSettable(initialStates, move); // `--set` must not change the id, the app or the worker.
 
   // `runSteps` updates `progress`. After a failure, `cancelOrExplain` reads `progress` to decide whether to cancel the
   // move, or to tell the user that the move is still open.
@@ -101,8 +104,8 @@ async function moveOverConnections(reachableRegions: readonly Region[], move: Mo
  */
 async function runSteps(
   move: MoveMachine,
-  regions: readonly Region[],
-  target: Region,
+  regions: readonly RegionConnection[],
+  target: RegionConnection,
   initialStates: readonly MoveState[],
   progress: Progress,
 ): Promise<readonly MoveState[]> {
@@ -121,11 +124,11 @@ async function runSteps(
     if (step.kind === "leave") await assertMayWrite(target);
 
     progress.sent = step; // If the request fails, the step stays recorded as sent but unconfirmed.
-    const wasApplied = await performStep(step, move, regions, states);
+    const wasApplied = await tryPerformStep(step, move, regions, states);
     progress.isOpen = true; // If the next read fails, assume that the move is open.
     progress.sent = undefined;
     if (!wasApplied) continue; // The state has changed since it was read, so plan again.
-    const progressMessage = effectOf(step);
+    const progressMessage = progressMessageOf(step);
     if (progressMessage !== undefined) move.say(progressMessage);
   }
   throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, {
@@ -139,7 +142,7 @@ async function runSteps(
  */
 async function assignWorkerAndColumns(
   states: readonly MoveState[],
-  target: Region,
+  target: RegionConnection,
   move: MoveMachine,
 ): Promise<MovedMachine["row"]> {
   const { id, table, to, set } = move;

@@ -14,7 +14,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, isUpFor, must } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import type { MachineAt, MoveStep } from "@patina/moves";
-import { learnApi } from "./caller.js";
+import { rememberClusterOfUrl } from "./caller.js";
 import { findAgent, isDenied } from "./find-agent.js";
 import { agentsOf, type Fleet } from "./fleet-file.js";
 
@@ -26,7 +26,7 @@ export interface MachineKey {
 export type WorkerDocument = Answer<typeof API.listWorkers>["workers"][number];
 
 /** A region, with a client for one of its agents. */
-export interface Region {
+export interface RegionConnection {
   readonly name: string;
   readonly client: PatinaClient;
   readonly workers: readonly WorkerDocument[];
@@ -51,7 +51,11 @@ export const MOVE_NOTES_TABLE = "_patina_rows__patina_moves";
 /**
  * Connects to a reachable agent of the region, and loads its workers. Agents whose URLs are in `failed` are tried last.
  */
-export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet<string> = new Set()): Promise<Region> {
+export async function openRegion(
+  fleet: Fleet,
+  name: string,
+  failed: ReadonlySet<string> = new Set(),
+): Promise<RegionConnection> {
   const rank = (api: string): number => Number(failed.has(new PatinaClient(api).url));
   const agents = agentsOf(fleet, name).toSorted((a, b) => rank(a.api) - rank(b.api));
   // This client does not fail over, because a move must read and write at the same agent.
@@ -70,7 +74,7 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
  * names the region, because each region has its own credentials.
  */
 export async function callRegion<T>(
-  { name, client }: Pick<Region, "name" | "client">,
+  { name, client }: Pick<RegionConnection, "name" | "client">,
   work: (client: PatinaClient) => Promise<T>,
 ): Promise<T> {
   try {
@@ -94,10 +98,10 @@ export function isDefiniteRejection({ code }: AppError): boolean {
  * Returns the region with a client for this worker's agent, even if the fleet file does not list it. Returns undefined
  * if the worker is down.
  */
-export function atWorker(region: Region, worker: unknown): Region | undefined {
+export function connectToWorkerIfUp(region: RegionConnection, worker: unknown): RegionConnection | undefined {
   const api = region.workers.find((it) => it.worker === worker && it.state === "up" && it.api !== null)?.api;
   if (typeof api !== "string") return undefined;
-  learnApi(api, region.name); // Requests to this URL will now carry this region's credential.
+  rememberClusterOfUrl(api, region.name); // Requests to this URL will now carry this region's credential.
   return { ...region, client: new PatinaClient(api) };
 }
 
@@ -105,11 +109,11 @@ export function atWorker(region: Region, worker: unknown): Region | undefined {
  * Returns the region with a client for the machine's owner, if that worker is up. Competing moves then all use the same
  * agent, whose conditional writes let only one succeed.
  */
-export async function atOwner(region: Region, key: MachineKey): Promise<Region> {
-  return atWorker(region, (await readMoveState(region, key)).worker) ?? region;
+export async function preferOwnerConnection(region: RegionConnection, key: MachineKey): Promise<RegionConnection> {
+  return connectToWorkerIfUp(region, (await readMoveState(region, key)).worker) ?? region;
 }
 
-export async function readMoveState(region: Region, key: MachineKey): Promise<MoveState> {
+export async function readMoveState(region: RegionConnection, key: MachineKey): Promise<MoveState> {
   return callRegion(region, async (client) => readAt(client, key));
 }
 
@@ -133,10 +137,10 @@ export function toMachineAt(found: MoveState): MachineAt {
  * Performs one step. `states` has the machine's state in each of `regions`, in the same order. Returns false, with
  * nothing changed, if the state has changed since it was read. The caller must then read and plan again.
  */
-export async function performStep(
+export async function tryPerformStep(
   step: MoveStep,
   { table, id }: MachineKey,
-  regions: readonly Region[],
+  regions: readonly RegionConnection[],
   states: readonly MoveState[],
 ): Promise<boolean> {
   const regionIndex = regions.findIndex(({ name }) => name === step.region);
@@ -156,12 +160,12 @@ export async function performStep(
   }
 }
 
-export async function sendStep(region: Region, body: Step): Promise<void> {
+export async function sendStep(region: RegionConnection, body: Step): Promise<void> {
   await callRegion(region, async (client) => client.call(API.stepMove, { body }));
 }
 
 /** Describes a step's effect on the machine, for progress messages. A `stay` step changes only a note, and has none. */
-export function effectOf({ kind, region }: MoveStep): string | undefined {
+export function progressMessageOf({ kind, region }: MoveStep): string | undefined {
   const effects = { leave: "it prepares to leave", arrive: "it runs in", depart: "its old row is gone from" };
   return kind === "stay" ? undefined : `${effects[kind]} ${region}`;
 }

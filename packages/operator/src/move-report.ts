@@ -5,7 +5,7 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { shellWord } from "@patina/health";
-import type { MoveState, Region } from "./move-regions.js";
+import type { MoveState, RegionConnection } from "./move-regions.js";
 import type { MovedMachine } from "./move-request.js";
 
 /**
@@ -22,7 +22,10 @@ type Note = NonNullable<MoveState["note"]>;
  *
  * `statesBefore` has each region's row and note from before this command.
  */
-export function findCancelledMove(statesBefore: readonly MoveState[], home: Region): MovedMachine["cancelled"] {
+export function findCancelledMove(
+  statesBefore: readonly MoveState[],
+  home: RegionConnection,
+): MovedMachine["cancelled"] {
   const homeState = statesBefore.find(({ region }) => region === home.name);
   if (!homeState?.row || !homeState.note) return undefined;
   const { note, worker } = homeState;
@@ -46,7 +49,7 @@ function wasHalfCancelled(home: string, homeNote: Note, states: readonly MoveSta
 }
 
 /** Returns the reasons why the machine gets no traffic on its new worker. A failed request only omits a warning. */
-export async function trafficWarnings({ name, client, drained }: Region, worker: string): Promise<string[]> {
+export async function trafficWarnings({ name, client, drained }: RegionConnection, worker: string): Promise<string[]> {
   const unlisted = "so the machine is in no endpoint list";
   const regionWarnings =
     drained === true

@@ -19,7 +19,7 @@ import {
   type MachineKey,
   MOVE_NOTES_TABLE,
   readMoveState,
-  type Region,
+  type RegionConnection,
 } from "./move-regions.js";
 
 /** One machine's move note, with the app that it concerns and the time at which it was written. */
@@ -29,13 +29,13 @@ export interface NoteRead extends MachineKey {
 
 const IDS_PER_QUERY = 1000;
 
-export async function hasTable(region: Region, table: string): Promise<boolean> {
+export async function hasTable(region: RegionConnection, table: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE name = ?";
   return (await callRegion(region, async (client) => client.query([sql, [table]]))).rows.length > 0;
 }
 
 /** Reads a region's move notes, except those for tables that have been dropped. */
-export async function notesIn(region: Region): Promise<NoteRead[]> {
+export async function notesIn(region: RegionConnection): Promise<NoteRead[]> {
   const sql = `SELECT tbl, id, app, at, note FROM ${MOVE_NOTES_TABLE} WHERE tbl IN (SELECT name FROM sqlite_schema)`;
   const { rows } = await callRegion(region, async (client) => client.query(sql));
   return rows.map(([table, id, app, at, note]) => ({
@@ -50,7 +50,7 @@ export async function notesIn(region: Region): Promise<NoteRead[]> {
  * region of the fleet was read.
  */
 export async function unfinishedIn(
-  regions: readonly Region[],
+  regions: readonly RegionConnection[],
   notes: ReadonlyMap<string, readonly NoteRead[]>,
   { table, ids }: { readonly table: string; readonly ids: readonly string[] },
   hasAllRegions: boolean,
@@ -65,7 +65,7 @@ export async function unfinishedIn(
 
 /** Returns each machine's state in this region, in the order of `ids`. A machine may lack a row, a note or both. */
 async function statesIn(
-  region: Region,
+  region: RegionConnection,
   table: string,
   ids: readonly string[],
   notes: readonly NoteRead[],

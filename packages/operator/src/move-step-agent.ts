@@ -4,30 +4,36 @@
  */
 import { WORKER_COLUMN } from "@patina/endpoints";
 import type { MoveStep } from "@patina/moves";
-import { atOwner, atWorker, type MoveState, type MachineKey, type Region } from "./move-regions.js";
+import {
+  preferOwnerConnection,
+  connectToWorkerIfUp,
+  type MoveState,
+  type MachineKey,
+  type RegionConnection,
+} from "./move-regions.js";
 import type { RegionConnections } from "./region-connections.js";
 
 /**
- * Returns a connection (`Region`) to the agent that should perform the step, or "worker-down" if the step requires an
+ * Returns a connection (`RegionConnection`) to the agent that should perform the step, or "worker-down" if the step requires an
  * owner that is down. `current` is the existing connection to the step's region, through which `state` was read.
  */
 export async function connectionForStep(
   step: MoveStep,
   key: MachineKey,
-  current: Region,
+  current: RegionConnection,
   state: MoveState | undefined,
   { failed: failedUrls }: RegionConnections,
-): Promise<Region | "worker-down"> {
+): Promise<RegionConnection | "worker-down"> {
   if (step.kind !== "arrive") {
     // The step deletes the row or records progress, which any agent can do. Prefer the owner, unless the owner is down
     // or a request to the owner has already failed in this run.
-    const ownerConnection = await atOwner(current, key);
+    const ownerConnection = await preferOwnerConnection(current, key);
     return failedUrls.has(ownerConnection.client.url) ? current : ownerConnection;
   }
   // `arrive` inserts the row in the new region. A repair needs it only if that region has lost the row, as in a
   // restore. `step.row` is then the old region's copy. Only its owner may insert it, or any agent if it has no owner.
   const worker = step.row[state?.worker_column ?? WORKER_COLUMN];
   if (typeof worker !== "string" || worker === "") return current;
-  const workerConnection = atWorker(current, worker);
+  const workerConnection = connectToWorkerIfUp(current, worker);
   return workerConnection ?? "worker-down";
 }

@@ -6,7 +6,7 @@
  */
 import { AppError } from "@patina/base";
 import { shellWord } from "@patina/health";
-import type { MoveStep, Settling } from "@patina/moves";
+import type { MoveStep, SettlementPlan } from "@patina/moves";
 import { isDenied } from "./find-agent.js";
 import type { MachineKey } from "./move-regions.js";
 
@@ -17,7 +17,7 @@ export interface MoveProblem {
 
 export const SETTLE = "Run `patina move --settle`.";
 
-export function problemOfPlan(plan: Exclude<Settling, { kind: "step" }>, key: MachineKey): MoveProblem {
+export function problemOfPlan(plan: Exclude<SettlementPlan, { kind: "step" }>, key: MachineKey): MoveProblem {
   switch (plan.kind) {
     case "ambiguous":
       return {

@@ -19,7 +19,7 @@ export async function readNotes(run: SettleRun): Promise<Map<string, readonly No
   const { fleet, only: namedMachines, table, connections, unread: failedRegions } = run;
   const reading = Object.keys(fleet.regions).map(async (name) => {
     try {
-      return await connections.inRegions([name], async (regions) => {
+      return await connections.runWithFailover([name], async (regions) => {
         const region = must(regions[0], "a region");
         const hasRequestedTable = table === undefined || (await hasTable(region, table));
         const notes = namedMachines === undefined ? await notesIn(region) : [];
@@ -53,7 +53,7 @@ export async function unfinishedMoves(run: SettleRun, notes: Map<string, readonl
     const ids = [...new Set(allNotes.filter((it) => it.table === table).map(({ id }) => id))];
     const hasAllRegions = notes.size === Object.keys(run.fleet.regions).length;
     try {
-      const unfinishedIds = await run.connections.inRegions([...notes.keys()], async (regions) =>
+      const unfinishedIds = await run.connections.runWithFailover([...notes.keys()], async (regions) =>
         unfinishedIn(regions, notes, { table, ids }, hasAllRegions),
       );
       keys.push(...unfinishedIds.map((id) => ({ table, id })));

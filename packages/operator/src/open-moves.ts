@@ -8,7 +8,7 @@ import type { MoveStep } from "@patina/moves";
 import { systemNow } from "@patina/system";
 import type { Fleet } from "./fleet-file.js";
 import { mapLimited } from "./map-limited.js";
-import { effectOf, type MachineKey } from "./move-regions.js";
+import { progressMessageOf, type MachineKey } from "./move-regions.js";
 import { type MoveProblem, problemOfError } from "./open-move-problems.js";
 import { readNotes, unfinishedMoves } from "./open-move-search.js";
 import { RegionConnections } from "./region-connections.js";
@@ -46,11 +46,12 @@ export async function settleMoves(options: SettleMoves): Promise<MovesFound> {
   await mapLimited(machines, async ({ table, id }) => {
     const steps: MoveStep[] = []; // `settleOne` appends each step that it performs.
     try {
-      const moveProblem = await run.connections.inRegions(regionNames, async (regions) =>
+      const moveProblem = await run.connections.runWithFailover(regionNames, async (regions) =>
         settleOne({ table, id }, regions, run, steps),
       );
       if (moveProblem !== undefined) open.push({ table, id, ...moveProblem });
-      else if (steps.length > 0) settled.push({ table, id, effects: steps.flatMap((step) => effectOf(step) ?? []) });
+      else if (steps.length > 0)
+        settled.push({ table, id, effects: steps.flatMap((step) => progressMessageOf(step) ?? []) });
     } catch (thrown) {
       // If a whole region has failed, `recordUnreadRegion` adds the region to `run.unread` and returns true. Any other
       // error concerns only this move, which stays open.

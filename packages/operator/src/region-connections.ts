@@ -1,11 +1,11 @@
 /**
- * Keeps one connection (`Region`) per region while a command repairs interrupted moves of machines between regions.
+ * Keeps one connection (`RegionConnection`) per region while a command repairs interrupted moves of machines between regions.
  * Each step of a repair is a compare-and-set, which must read and write at the same agent, so a single request cannot
  * simply fail over. If an agent fails, this class switches to another agent of its region, and reruns the whole work.
  */
 import { AppError } from "@patina/base";
 import type { Fleet } from "./fleet-file.js";
-import { isDefiniteRejection, openRegion, type Region } from "./move-regions.js";
+import { isDefiniteRejection, openRegion, type RegionConnection } from "./move-regions.js";
 
 const ATTEMPTS_MAX = 4;
 /** The pause before retrying at an agent that has already failed. */
@@ -15,7 +15,7 @@ export class RegionConnections {
   /** The URLs of agents that have failed. */
   readonly failed = new Set<string>();
   readonly #fleet: Fleet;
-  readonly #regions = new Map<string, Region>();
+  readonly #regions = new Map<string, RegionConnection>();
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
@@ -25,7 +25,10 @@ export class RegionConnections {
    * Runs `work` with a connection to each named region. It is rerun if an agent fails, so it must begin by reading the
    * current state. Throws the last error if the attempts run out.
    */
-  async inRegions<T>(names: readonly string[], work: (regions: readonly Region[]) => Promise<T>): Promise<T> {
+  async runWithFailover<T>(
+    names: readonly string[],
+    work: (regions: readonly RegionConnection[]) => Promise<T>,
+  ): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
         const regions = await Promise.all(names.map(async (name) => this.#open(name)));
@@ -44,7 +47,7 @@ export class RegionConnections {
     }
   }
 
-  async #open(name: string): Promise<Region> {
+  async #open(name: string): Promise<RegionConnection> {
     try {
       const region = this.#regions.get(name) ?? (await openRegion(this.#fleet, name, this.failed));
       this.#regions.set(name, region);

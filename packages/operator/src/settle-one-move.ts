@@ -8,7 +8,14 @@
  */
 import { must } from "@patina/base";
 import { type MoveStep, planSettling } from "@patina/moves";
-import { type MachineKey, performStep, toMachineAt, readMoveState, type Region, STEPS_MAX } from "./move-regions.js";
+import {
+  type MachineKey,
+  tryPerformStep,
+  toMachineAt,
+  readMoveState,
+  type RegionConnection,
+  STEPS_MAX,
+} from "./move-regions.js";
 import { connectionForStep } from "./move-step-agent.js";
 import {
   type MoveProblem,
@@ -21,11 +28,11 @@ import type { SettleRun } from "./settle-run.js";
 
 /**
  * Settles one machine's move, and appends the performed steps to `taken`. Returns the problem if the move stays open.
- * Each `Region` is a connection to one agent of that region.
+ * Each `RegionConnection` is a connection to one agent of that region.
  */
 export async function settleOne(
   key: MachineKey,
-  initialRegions: readonly Region[],
+  initialRegions: readonly RegionConnection[],
   { fleet, mayWrite, abandons, connections }: SettleRun,
   taken: MoveStep[],
 ): Promise<MoveProblem | undefined> {
@@ -51,11 +58,11 @@ export async function settleOne(
     if (ownerAgent === "worker-down") {
       // With `--abandon`, the move continues without the lost row.
       const noteOnlyStep = abandoningRow(step);
-      if (await performStep(noteOnlyStep, key, regions, states)) taken.push(noteOnlyStep);
+      if (await tryPerformStep(noteOnlyStep, key, regions, states)) taken.push(noteOnlyStep);
     } else if (ownerAgent.client.url === queriedAgent.client.url) {
       // The usual case: the state was read from the owner. If the state has changed since, the step writes nothing, and
       // the next round plans again.
-      if (await performStep(step, key, regions, states)) taken.push(step);
+      if (await tryPerformStep(step, key, regions, states)) taken.push(step);
     } else {
       // The state was read from another agent, but the owner's step must be planned from the owner's own state. Switch
       // to the owner, and read again in the next round.

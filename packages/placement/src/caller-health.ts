@@ -1,14 +1,14 @@
 /**
- * Evaluates the health of an app's machines for one client's request (`Question`). Whether a machine is usable depends
+ * Evaluates the health of an app's machines for one client's request (`EndpointSelection`). Whether a machine is usable depends
  * on the others: if none is healthy, the list "fails open", and uses those on unreachable workers. This file chooses
  * which machines are evaluated together, and `candidatesOf` evaluates them.
  */
 import { hasUnconfirmed } from "@patina/endpoints";
 import { type Candidates, candidatesOf } from "./candidates.js";
-import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
+import { type KnownApp, type EndpointSelection, requestedRegionNames, type Viewpoint } from "./caller-question.js";
 
 /** Returns each region's machines, marked as usable or not. No machine is filtered out by tag yet. */
-export function evaluateHealth({ placement }: KnownApp, question: Question, { rules }: Viewpoint): Candidates {
+export function evaluateHealth({ placement }: KnownApp, question: EndpointSelection, { rules }: Viewpoint): Candidates {
   return candidatesOf(placement.regions, {
     rules,
     among: regionsToEvaluate(question),
@@ -18,7 +18,7 @@ export function evaluateHealth({ placement }: KnownApp, question: Question, { ru
 }
 
 /** Undefined means all regions. */
-function regionsToEvaluate(question: Question): readonly string[] | undefined {
+function regionsToEvaluate(question: EndpointSelection): readonly string[] | undefined {
   const { tags = [] } = question;
   // A tag can move between regions. If a database's tag `primary` has moved from an unreachable worker in iad to fra,
   // evaluating only iad would fail open to the former primary.
@@ -26,7 +26,10 @@ function regionsToEvaluate(question: Question): readonly string[] | undefined {
   return requestedRegionNames(question);
 }
 
-function tagsThatAffectHealth({ regions }: KnownApp["placement"], { tags = [] }: Question): Question["tags"] {
+function tagsThatAffectHealth(
+  { regions }: KnownApp["placement"],
+  { tags = [] }: EndpointSelection,
+): EndpointSelection["tags"] {
   // If a worker's rows may be outdated ("unconfirmed"), its machines lose their traffic, provided that other machines
   // with the requested tags can take it.
   if (hasUnconfirmed(regions)) return tags;

@@ -2,7 +2,7 @@
 import { defaultEndpointRules as rules, type MachineRow } from "@patina/endpoints";
 import { expect, test } from "vitest";
 import { type CallerList, callerList } from "./caller-list.js";
-import type { Question } from "./caller-question.js";
+import type { EndpointSelection } from "./caller-question.js";
 import type { PlacedRegion, Placement } from "./placement.js";
 
 const places = new Map(["iad", "fra", "syd"].map((name, at) => [name, { lat: 0, lon: 10 * at }]));
@@ -20,7 +20,11 @@ function region(name: string, rows: readonly MachineRow[], more: Partial<PlacedR
   };
 }
 
-function listOf(regions: readonly PlacedRegion[], question: Question, more: Partial<Placement> = {}): CallerList {
+function listOf(
+  regions: readonly PlacedRegion[],
+  question: EndpointSelection,
+  more: Partial<Placement> = {},
+): CallerList {
   const placement = { app: "db", result: "found", complete: true, regions, missing: [], ...more } as const;
   return callerList({ placement }, question, { rules, places });
 }
@@ -29,20 +33,22 @@ function idsOf(...asked: Parameters<typeof listOf>): string[] | undefined {
   return listOf(...asked).endpoints?.map(({ id }) => id);
 }
 
-test.each<Question>([{}, { regions: ["iad"] }, { regions: ["iad", "fra"] }, { nearest: { count: 1, seed: "" } }])(
-  "the tag primary has no silent primary while a replica passes, with %j",
-  (more) => {
-    const question = { tags: ["primary"], ...more };
-    const silent = [
-      region("iad", [{ tags: "primary", worker: "down" }]),
-      region("iad", [{ tags: "primary" }], { contact: "lost" }),
-    ];
-    for (const former of silent) {
-      expect(idsOf([former, region("fra", [{ tags: "replica" }])], question)).toEqual([]);
-      expect(idsOf([former], question)).toEqual(["iad0"]);
-    }
-  },
-);
+test.each<EndpointSelection>([
+  {},
+  { regions: ["iad"] },
+  { regions: ["iad", "fra"] },
+  { nearest: { count: 1, seed: "" } },
+])("the tag primary has no silent primary while a replica passes, with %j", (more) => {
+  const question = { tags: ["primary"], ...more };
+  const silent = [
+    region("iad", [{ tags: "primary", worker: "down" }]),
+    region("iad", [{ tags: "primary" }], { contact: "lost" }),
+  ];
+  for (const former of silent) {
+    expect(idsOf([former, region("fra", [{ tags: "replica" }])], question)).toEqual([]);
+    expect(idsOf([former], question)).toEqual(["iad0"]);
+  }
+});
 
 test("over many agents, the nearest machine is in each region as often as its seats say", () => {
   const twenty = Array.from({ length: 20 }, () => ({}));

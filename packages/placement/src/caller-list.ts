@@ -7,7 +7,7 @@ import { type Endpoint, WEIGHTS } from "@patina/endpoints";
 import { isUnchanged, mergeRegions } from "./merge.js";
 import type { Placement, RegionAnswer } from "./placement.js";
 import type { Plan } from "./lookup-plan.js";
-import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-question.js";
+import type { KnownApp, ListedRegion, EndpointSelection, Viewpoint } from "./caller-question.js";
 import { evaluateHealth } from "./caller-health.js";
 import { listRegions } from "./caller-regions.js";
 import { judgeList } from "./list-verdict.js";
@@ -40,7 +40,7 @@ const SHARE_DIGITS = 6;
  * @param question What the caller selects, such as `{ near: "fra", tags: ["primary"] }`.
  * @param viewpoint This agent's own region and health rules.
  */
-export function callerList(known: KnownApp, question: Question, viewpoint: Viewpoint): CallerList {
+export function callerList(known: KnownApp, question: EndpointSelection, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
   const { nearest } = question; // Set if the caller wants only the nearest few machines.
   const machines = evaluateHealth(known, question, viewpoint);
@@ -74,7 +74,11 @@ function hasEqualWeights({ used }: ListedRegion): boolean {
 }
 
 /** Lists the used machines region by region. The machines of unreachable ("lost") regions follow as backups. */
-function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
+function allEndpoints(
+  regions: readonly ListedRegion[],
+  isPlain: boolean,
+  { omitsLost }: EndpointSelection,
+): Endpoint[] {
   const backups = omitsLost === true ? [] : backupsIn(regions);
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...backups];
   const used = regions.flatMap(machineShares).map((it) => ({ ...it, share: Number(it.share.toFixed(SHARE_DIGITS)) }));
@@ -97,7 +101,7 @@ export function machineShares({ used, share }: ListedRegion): (Endpoint & { read
 /** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
 export function withEndpoints(
   known: KnownApp,
-  question: Pick<Question, "near" | "regions">,
+  question: Pick<EndpointSelection, "near" | "regions">,
   viewpoint: Viewpoint,
 ): Placement {
   const { endpoints } = callerList(known, question, viewpoint);

@@ -4,12 +4,12 @@
  * `isUsed` marks those that may get traffic.
  */
 import type { Candidate } from "./candidates.js";
-import type { Question } from "./caller-question.js";
+import type { EndpointSelection } from "./caller-question.js";
 
 export function selectMachines(
   region: string,
   machines: readonly Candidate[],
-  { tags = [], tooOld }: Question,
+  { tags = [], tooOld }: EndpointSelection,
 ): readonly Candidate[] {
   const tagged = tags.length === 0 ? machines : machines.filter((it) => hasAllTags(it, tags));
   // `tooOld` names the data that exceeds `max_age`. An entry without `workers` covers the whole region.

@@ -8,7 +8,7 @@ import type { Placement } from "./placement.js";
 import type { Location, Near } from "./near.js";
 
 /** What a caller selects. */
-export interface Question {
+export interface EndpointSelection {
   /**
    * The caller's location. If it is omitted, a worker assumes its own region, and a router keeps the regions' order.
    */
@@ -66,6 +66,6 @@ export interface ListedRegion extends RegionShare {
 }
 
 /** The regions that the caller has named, or undefined if any region may be chosen. */
-export function requestedRegionNames({ regions }: Question): readonly string[] | undefined {
+export function requestedRegionNames({ regions }: EndpointSelection): readonly string[] | undefined {
   return regions === "first" ? undefined : regions;
 }

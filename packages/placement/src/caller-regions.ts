@@ -3,7 +3,7 @@
  * regions come first. A "lost" region, with which the routers have no contact, ranks behind live ones.
  */
 import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
-import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-question.js";
+import type { KnownApp, ListedRegion, EndpointSelection, Viewpoint } from "./caller-question.js";
 import { selectMachines } from "./caller-machines.js";
 import { divideTraffic } from "./caller-shares.js";
 import { type RankedRegion, rankRegions } from "./ranked-regions.js";
@@ -16,7 +16,7 @@ import { type RankedRegion, rankRegions } from "./ranked-regions.js";
 export function listRegions(
   placement: KnownApp["placement"],
   candidates: Candidates,
-  question: Question,
+  question: EndpointSelection,
   viewpoint: Viewpoint,
 ): ListedRegion[] {
   const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);

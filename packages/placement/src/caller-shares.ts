@@ -5,12 +5,12 @@
  */
 import { type EndpointRules, canFailOpen, sharesOf } from "@patina/endpoints";
 import { type Candidate, isOfLostRegion } from "./candidates.js";
-import type { ListedRegion, Question } from "./caller-question.js";
+import type { ListedRegion, EndpointSelection } from "./caller-question.js";
 import type { RankedRegion } from "./ranked-regions.js";
 
 export function divideTraffic(
   ranked: readonly RankedRegion[],
-  question: Question,
+  question: EndpointSelection,
   { spills = false }: EndpointRules,
 ): ListedRegion[] {
   const regions = requestedRegions(ranked, question, spills);
@@ -21,7 +21,7 @@ export function divideTraffic(
 /** Returns the regions that the client wants: all regions, the named regions, or the first that would get traffic. */
 function requestedRegions(
   ranked: readonly RankedRegion[],
-  { regions: requested }: Question,
+  { regions: requested }: EndpointSelection,
   spills: boolean,
 ): readonly RankedRegion[] {
   if (requested === undefined) return ranked;

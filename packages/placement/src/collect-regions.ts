@@ -7,7 +7,7 @@
  * answer is `missing`. An unreachable region is in both lists if a cache or the index shows that it has the app.
  */
 import type { Now } from "@patina/base";
-import type { Ask, Plan } from "./lookup-plan.js";
+import type { PlannedRequest, Plan } from "./lookup-plan.js";
 import type { PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
 
@@ -46,7 +46,7 @@ export function collectRegions(
 }
 
 /** Returns a stand-in answer for a second-round region that has not been asked, so that it counts as missing. */
-function pendingAnswer({ region, grade }: Ask): RegionAnswer {
+function pendingAnswer({ region, grade }: PlannedRequest): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }
 

@@ -3,7 +3,7 @@ import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type CallerList, callerList } from "./caller-list.js";
-import type { Question } from "./caller-question.js";
+import type { EndpointSelection } from "./caller-question.js";
 import type { PlacedRegion } from "./placement.js";
 
 const NAMES = ["iad", "fra", "syd"];
@@ -16,7 +16,7 @@ function region(name: string, rows: readonly MachineRow[], more: Partial<PlacedR
   return { region: name, grade: "live", ageMs: 0, source: "region", instances, ...said, ...more };
 }
 
-function listOf(regions: readonly PlacedRegion[], question: Question, spills = false): CallerList {
+function listOf(regions: readonly PlacedRegion[], question: EndpointSelection, spills = false): CallerList {
   const placement = { app: "db", result: "found", complete: true, regions, missing: [] } as const;
   return callerList(
     { placement },
@@ -25,7 +25,7 @@ function listOf(regions: readonly PlacedRegion[], question: Question, spills = f
   );
 }
 
-test.each<[string, MachineRow[], Question, string]>([
+test.each<[string, MachineRow[], EndpointSelection, string]>([
   ["yields to a confirmed machine of its region", [LATE, WELL], {}, "iad1 fra0"],
   ["keeps its traffic if it is the only one there", [LATE], {}, "iad0 fra0"],
   ["yields to a quarter of the weight", [{ ...LATE, weight: 3 }, WELL], {}, "iad1 fra0"],
@@ -74,7 +74,7 @@ test("demotion changes no region's share, empties no region's list, and adds no 
     { contact: "returning", minority: true },
   );
   const fleet = fc.array(fc.tuple(fc.array(row, { maxLength: 8 }), standing), { minLength: 3, maxLength: 3 });
-  const asked = fc.constantFrom<Question>(
+  const asked = fc.constantFrom<EndpointSelection>(
     {},
     { tags: ["primary"] },
     { regions: "first" },

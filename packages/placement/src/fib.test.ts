@@ -44,9 +44,9 @@ describe("the forwarding map", () => {
     fib.set("web", [route("iad"), route("fra")]);
     fib.set("db", [route("iad")]);
     fib.set("web", [route("fra")]);
-    expect(["iad", "fra", "syd"].map((region) => fib.appsIn(region))).toEqual([1, 1, 0]);
+    expect(["iad", "fra", "syd"].map((region) => fib.appCountIn(region))).toEqual([1, 1, 0]);
     fib.set("db", []);
-    expect(fib.appsIn("iad")).toBe(0);
+    expect(fib.appCountIn("iad")).toBe(0);
   });
 
   test("never takes two apps with one hash for one", () => {
@@ -56,7 +56,7 @@ describe("the forwarding map", () => {
     fib.set(one, [route("iad")]);
     otherFib.set(other, [route("iad")]);
     expect(fib.lookup(other)).toEqual([]);
-    expect(fib.sumsOf("iad", 1)).not.toEqual(otherFib.sumsOf("iad", 1));
+    expect(fib.bucketChecksumsOf("iad", 1)).not.toEqual(otherFib.bucketChecksumsOf("iad", 1));
   });
 
   test("returns every field of a route, however many generations there are", () => {
@@ -75,10 +75,10 @@ describe("the forwarding map", () => {
     for (const app of ["db", "web", "gone"]) fib.set(app, [route("iad"), route("fra")]);
     fib.set("gone", []);
     for (const app of ["web", "db"]) direct.set(app, [{ ...route("iad"), highWater: 9n }]);
-    expect(fib.sumsOf("iad", 4)).toEqual(direct.sumsOf("iad", 4));
+    expect(fib.bucketChecksumsOf("iad", 4)).toEqual(direct.bucketChecksumsOf("iad", 4));
     for (const change of [{ class: "standby" }, { generation: 2 }] as const) {
       direct.set("db", [{ ...route("iad"), ...change }]);
-      expect(direct.sumsOf("iad", 4)).not.toEqual(fib.sumsOf("iad", 4));
+      expect(direct.bucketChecksumsOf("iad", 4)).not.toEqual(fib.bucketChecksumsOf("iad", 4));
     }
   });
 

@@ -40,7 +40,7 @@ export class Fib {
   }
 
   /** Apps with a route to this region. */
-  appsIn(region: string): number {
+  appCountIn(region: string): number {
     return this.#regions.get(region)?.apps ?? 0;
   }
 
@@ -48,8 +48,8 @@ export class Fib {
    * Divides the region's apps into `count` hash buckets, and returns a checksum of each bucket's routes. The region
    * compares them with its own, to find wrong routes without reading all of them.
    */
-  sumsOf(region: string, count: number): number[] {
-    return (this.#regions.get(region)?.sums ?? new PartSums()).folded(count);
+  bucketChecksumsOf(region: string, count: number): number[] {
+    return (this.#regions.get(region)?.sums ?? new PartSums()).checksumsForParts(count);
   }
 
   /** Replaces all routes of the app, at most one per region. An empty list removes the app. */

@@ -15,9 +15,9 @@ export {
 } from "./admission/index-writes.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
 export { gradeOf, gradesOf, type RegionState } from "./grade.js";
-export { correctionsOf, isWhole, mergeRegions, needsFallback } from "./merge.js";
+export { correctionsOf, hasAllMachineData, mergeRegions, needsFallback } from "./merge.js";
 export type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
-export { withAtMost } from "./region-contribution.js";
+export { withAtMostMachines } from "./region-contribution.js";
 export type {
   PageEnd,
   PlacementsPage,
@@ -32,9 +32,9 @@ export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
 export { REGION_NAME } from "./rib/rows.js";
 export { type Feature, FEATURES, NOTHING_OFF, type Switches, SWITCHES_MAX } from "./rib/switches.js";
 export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./near.js";
-export type { Ask, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
-export { isPartial, planResolve } from "./plan.js";
+export type { PlannedRequest, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
+export { isMapMissingAppsOf, planResolve } from "./plan.js";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";
 export { type CallerList, callerList, machineShares, mergeAnswers, withEndpoints } from "./caller-list.js";
-export type { KnownApp, Question, TooOld, Viewpoint } from "./caller-question.js";
+export type { KnownApp, EndpointSelection, TooOld, Viewpoint } from "./caller-question.js";
 export { Publishers } from "./publishers.js";

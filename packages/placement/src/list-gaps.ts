@@ -6,7 +6,7 @@
 import type { Endpoint } from "@patina/endpoints";
 import type { Candidates } from "./candidates.js";
 import type { Missing } from "./lookup-plan.js";
-import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
+import { type KnownApp, type EndpointSelection, requestedRegionNames, type Viewpoint } from "./caller-question.js";
 import { misspeltRegions, outdatedRegions, truncatedRegions } from "./list-omissions.js";
 import { hasReported, owesReport } from "./region-reports.js";
 
@@ -53,7 +53,7 @@ export function findOmissions(
   { regions }: KnownApp["placement"],
   candidates: Candidates,
   endpoints: readonly Endpoint[],
-  question: Question,
+  question: EndpointSelection,
   agent: Viewpoint,
 ): Missing[] {
   const requestedRegions = requestedRegionNames(question);

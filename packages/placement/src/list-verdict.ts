@@ -4,7 +4,7 @@
  * If `shop` runs only in fra, and fra has not responded, the result must be `unknown`.
  */
 import type { Endpoint } from "@patina/endpoints";
-import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
+import { type KnownApp, type EndpointSelection, requestedRegionNames, type Viewpoint } from "./caller-question.js";
 import { type Candidates, isListable } from "./candidates.js";
 import { findOmissions, findUnreportedRegion } from "./list-gaps.js";
 import type { Missing } from "./lookup-plan.js";
@@ -24,7 +24,7 @@ export function judgeList(
   app: KnownApp,
   candidates: Candidates,
   endpoints: readonly Endpoint[],
-  question: Question,
+  question: EndpointSelection,
   agent: Viewpoint,
 ): ListVerdict {
   const requestedRegions = requestedRegionNames(question);

@@ -54,7 +54,7 @@ export interface RouterView {
 }
 
 /** A planned request to one region, with what the router already knows about that region. */
-export interface Ask {
+export interface PlannedRequest {
   readonly region: string;
   /** The URLs of the region's agents. If there are none, the region is not asked. */
   readonly apis: readonly string[];
@@ -93,9 +93,9 @@ export interface Plan {
   // The regions to ask, in two rounds.
 
   /** The first round, in order of preference. */
-  readonly asks: readonly Ask[];
+  readonly asks: readonly PlannedRequest[];
   /** The second round, which takes place only if the first finds no healthy machine. */
-  readonly fallback: readonly Ask[];
+  readonly fallback: readonly PlannedRequest[];
 
   // The regions that are not asked, by how the result reports them.
 
@@ -105,7 +105,7 @@ export interface Plan {
    */
   readonly unverified: readonly Missing[];
   /** Regions that have a route, but cannot be asked (`note` says why). The result shows them without machines. */
-  readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
+  readonly unasked: readonly { readonly ask: PlannedRequest; readonly note: string }[];
   /** Regions that are reported as missing whatever the rounds find, such as a misspelt name in `regions`. */
   readonly missing: readonly Missing[];
   /** True if no region outside this plan can have the app. */
@@ -121,6 +121,6 @@ export interface Plan {
   readonly wait: Token | undefined;
   readonly instancesMax: number;
   readonly endpointRules: EndpointRules;
-  /** When the plan was made, by the monotonic clock. Each `Ask.ageMs` was measured at this time. */
+  /** When the plan was made, by the monotonic clock. Each `PlannedRequest.ageMs` was measured at this time. */
   readonly plannedMs: number;
 }

@@ -1,23 +1,23 @@
 /**
- * To look up an app, a router sends a request (`Ask`) to each region where the global index lists the app. The index
+ * To look up an app, a router sends a request (`PlannedRequest`) to each region where the global index lists the app. The index
  * may be outdated, so the router may also "probe" unlisted regions. This file divides the requests into two rounds of
  * limited size. Most probes wait for the second round, which is sent only if the first finds no healthy machine.
  */
 import type { RouterConfig } from "./config.js";
-import type { Ask, ResolveOptions, RouterView } from "./lookup-plan.js";
+import type { PlannedRequest, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { sortByPreference } from "./region-order.js";
 
 interface Candidates {
   /** Requests to the regions for which the global index lists the app. */
-  readonly listed: readonly Ask[];
+  readonly listed: readonly PlannedRequest[];
   /** Requests to regions that might have the app although the index does not say so. */
-  readonly probes: readonly Ask[];
+  readonly probes: readonly PlannedRequest[];
 }
 
 /** The requests that are sent, and the others, each with a note that says why it is skipped. */
 export interface Round {
-  readonly asks: readonly Ask[];
-  readonly skipped: readonly { readonly ask: Ask; readonly note: string }[];
+  readonly asks: readonly PlannedRequest[];
+  readonly skipped: readonly { readonly ask: PlannedRequest; readonly note: string }[];
 }
 
 export function chooseRounds(
@@ -30,8 +30,8 @@ export function chooseRounds(
   // `wait` names a write that the result must include. The index may not show it yet, so round 1 asks every region.
   const awaitsWrite = options.wait !== undefined;
   // An `unheard` region responds to this router, but its updates to the index do not arrive here.
-  const isUrgent = ({ region }: Ask): boolean => awaitsWrite || view.unheard?.includes(region) === true;
-  const chooseBest = (candidates: readonly Ask[], max: number): Round =>
+  const isUrgent = ({ region }: PlannedRequest): boolean => awaitsWrite || view.unheard?.includes(region) === true;
+  const chooseBest = (candidates: readonly PlannedRequest[], max: number): Round =>
     limitAsks(sortByPreference(view, app, candidates, options.near), max);
 
   // First round: the listed regions, and the probes that cannot wait. Probes normally have a low limit (`probesMax`),
@@ -45,7 +45,7 @@ export function chooseRounds(
 }
 
 /** Selects the first `asksMax` regions that have an address, and notes why each of the others is not asked. */
-function limitAsks(ordered: readonly Ask[], asksMax: number): Round {
+function limitAsks(ordered: readonly PlannedRequest[], asksMax: number): Round {
   const reachable = ordered.filter(({ apis }) => apis.length > 0);
   const asks = reachable.slice(0, asksMax);
   const overLimit = reachable

@@ -25,7 +25,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   // `plan.complete` means that no region outside the plan can have the app.
   const hasEveryPossibleRegionResponded = plan.complete && missing.length === 0;
   // The placement is complete if it lacks no region, no awaited write and no machine data.
-  const complete = hasEveryPossibleRegionResponded && !lacksAwaitedWrite && regions.every(isWhole);
+  const complete = hasEveryPossibleRegionResponded && !lacksAwaitedWrite && regions.every(hasAllMachineData);
   const resultIfEmpty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : resultIfEmpty;
   const placement: Placement = { app: plan.app, result, complete, regions, missing };
@@ -53,7 +53,7 @@ function firstByRegion(answers: readonly RegionAnswer[]): ReadonlyMap<string, Re
 }
 
 /** Whether the region has sent all its machines, each with all its values. */
-export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
+export function hasAllMachineData({ leftOut, shortened }: PlacedRegion): boolean {
   return leftOut === undefined && shortened === undefined;
 }
 

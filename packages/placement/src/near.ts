@@ -1,7 +1,7 @@
 /**
  * Provides the three measures by which an app's regions are ordered for a client, from most to least important:
  *
- * 1. `rankOf` puts regions with problems last.
+ * 1. `healthRankOf` puts regions with problems last.
  * 2. `distanceTo` gives the great-circle distance, if both locations are known.
  * 3. `rttRank` lets a router break ties by its measured round-trip times, as when the client names no location. The
  *    times are rounded to powers of two, so that noise does not move an app's clients between regions.
@@ -65,7 +65,7 @@ export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minor
  * Ranks a region by its problems, which count before distance. Lower is better, and each problem in the list outweighs
  * all later ones.
  */
-export function rankOf(region: Ranked): number {
+export function healthRankOf(region: Ranked): number {
   const contact = contactIn(region);
   const { source, class: cls } = region;
   // The flaws are the digits of a binary number, so they add 8, 4, 2 and 1 to the rank.
@@ -82,7 +82,7 @@ export function nearestFirst<T extends Ranked>(
   if (near === undefined || regions.length < 2) return regions;
   // The distance is capped, because subtracting two infinite distances would give NaN.
   const distance = ({ region }: T): number => Math.min(Number.MAX_VALUE, distanceTo(region, near, locationOf));
-  return regions.toSorted((a, b) => rankOf(a) - rankOf(b) || distance(a) - distance(b));
+  return regions.toSorted((a, b) => healthRankOf(a) - healthRankOf(b) || distance(a) - distance(b));
 }
 
 /** Equal for round trips within a factor of two, and last if never measured. */

@@ -7,9 +7,9 @@
  */
 import { hash32 } from "@patina/base";
 import type { Endpoint } from "@patina/endpoints";
-import type { ListedRegion, Question } from "./caller-question.js";
+import type { ListedRegion, EndpointSelection } from "./caller-question.js";
 
-type Nearest = NonNullable<Question["nearest"]>;
+type Nearest = NonNullable<EndpointSelection["nearest"]>;
 
 /** Stepping by the golden ratio spreads any number of picks evenly over the capacity slots. */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;

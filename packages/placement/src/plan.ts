@@ -12,7 +12,7 @@ import type { Now } from "@patina/base";
 import { checkRouterConfig, type RouterConfig } from "./config.js";
 import type { Route } from "./fib.js";
 import { gradeOf } from "./grade.js";
-import type { Ask, Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
+import type { PlannedRequest, Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { chooseRounds } from "./lookup-rounds.js";
 import { describeOmittedRegions } from "./omitted-regions.js";
 
@@ -26,7 +26,7 @@ export function planResolve(
 ): Plan {
   checkRouterConfig(config);
   const wanted = options.regions === undefined ? undefined : new Set(options.regions);
-  const isWanted = ({ region }: Route | Ask): boolean => wanted === undefined || wanted.has(region);
+  const isWanted = ({ region }: Route | PlannedRequest): boolean => wanted === undefined || wanted.has(region);
   const routes = view.fib.lookup(app);
   const listed = routes.filter(isWanted).map((route) => planRequest(view, route.region, route, now, config));
   const probes = planProbes(view, routes, options, now, config).filter(isWanted);
@@ -53,7 +53,13 @@ export function planResolve(
   };
 }
 
-function planRequest(view: RouterView, region: string, route: Route | undefined, now: Now, config: RouterConfig): Ask {
+function planRequest(
+  view: RouterView,
+  region: string,
+  route: Route | undefined,
+  now: Now,
+  config: RouterConfig,
+): PlannedRequest {
   const state = view.regions.get(region);
   return {
     region,
@@ -75,13 +81,14 @@ function planProbes(
   { wait }: ResolveOptions,
   now: Now,
   config: RouterConfig,
-): Ask[] {
+): PlannedRequest[] {
   const routed = new Set(routes.map(({ region }) => region));
   return [...view.regions.keys()]
     .filter((region) => !routed.has(region))
     .map((region) => planRequest(view, region, undefined, now, config))
     .filter(({ region, grade }) => {
-      const isMapUnreliable = grade !== "fresh" || isPartial(view, region) || view.isIndexUnreliable?.(region) === true;
+      const isMapUnreliable =
+        grade !== "fresh" || isMapMissingAppsOf(view, region) || view.isIndexUnreliable?.(region) === true;
       const awaitsWrite = wait !== undefined; // The client's write may not have reached the map yet.
       return !view.complete || isMapUnreliable || awaitsWrite;
     });
@@ -91,6 +98,6 @@ function planProbes(
  * Whether the map has fewer of the region's apps than the region's heartbeat counts. That happens while a lost index is
  * being refilled, because the heartbeat may arrive before the routes.
  */
-export function isPartial({ fib, regions }: RouterView, region: string): boolean {
-  return fib.appsIn(region) < (regions.get(region)?.apps ?? 0);
+export function isMapMissingAppsOf({ fib, regions }: RouterView, region: string): boolean {
+  return fib.appCountIn(region) < (regions.get(region)?.apps ?? 0);
 }

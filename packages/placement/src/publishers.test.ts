@@ -10,8 +10,8 @@ test.each([
 ])("the time without a rival, with %s", (_, apis, timesMs, wanted) => {
   const publishers = new Publishers();
   timesMs.forEach((atMs, n) => {
-    publishers.note("iad", apis[n], atMs);
-    publishers.note("fra", `other-${n}`, atMs);
+    publishers.recordHeartbeat("iad", apis[n], atMs);
+    publishers.recordHeartbeat("fra", `other-${n}`, atMs);
   });
   expect(["iad", "syd"].map((it) => publishers.of(it).solePublisherMs)).toEqual([wanted, 0]);
 });
@@ -25,6 +25,6 @@ test.each([
   ["a partition that has ended", "abababbb", undefined],
 ])("the rival, with %s", (_, apis, wanted) => {
   const publishers = new Publishers();
-  for (const [n, api] of apis.split("").entries()) publishers.note("iad", api, n * 5000);
+  for (const [n, api] of apis.split("").entries()) publishers.recordHeartbeat("iad", api, n * 5000);
   expect(publishers.of("iad").rival).toBe(wanted);
 });

@@ -47,7 +47,7 @@ export class Publishers {
    * router cannot reach most routers. A rival could then be publishing to the other routers unseen, so the agent's time
    * as sole publisher is reset.
    */
-  note(region: string, api: string | undefined, heardMs: number, hearsMost = true): void {
+  recordHeartbeat(region: string, api: string | undefined, heardMs: number, hearsMost = true): void {
     const run = this.#runs.get(region);
     if (run !== undefined && run.api === api) {
       const forMs = hearsMost ? run.forMs + Math.min(heardMs - run.heardMs, PAUSE_COUNTED_MS_MAX) : 0;

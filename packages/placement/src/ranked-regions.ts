@@ -3,7 +3,7 @@
  * regions come first, except that a "lost" region, with which the routers have no contact, ranks behind live ones.
  */
 import type { SteeredRegion } from "@patina/endpoints";
-import type { KnownApp, Question, Viewpoint } from "./caller-question.js";
+import type { KnownApp, EndpointSelection, Viewpoint } from "./caller-question.js";
 import type { Candidate } from "./candidates.js";
 import { contactIn, distanceTo, type Location, nearestFirst } from "./near.js";
 import type { PlacedRegion } from "./placement.js";
@@ -13,7 +13,7 @@ export type RankedRegion = Omit<SteeredRegion, "machines"> & { readonly machines
 /** `question` holds the client's options, and `viewpoint` the responding agent's region and the regions' locations. */
 export function rankRegions(
   placement: KnownApp["placement"],
-  question: Question,
+  question: EndpointSelection,
   viewpoint: Viewpoint,
   machinesOf: (region: string) => readonly Candidate[],
 ): RankedRegion[] {

@@ -1,6 +1,6 @@
 /**
  * Decides how one region appears in the result of a router's lookup. `mergeRegions` calls this for each planned request
- * (an `Ask`), `elapsedMs` after the plan was made. The best available source is used:
+ * (an `PlannedRequest`), `elapsedMs` after the plan was made. The best available source is used:
  *
  * 1. The region's answer, unless it predates a restore from backup. Each restore increases the region's `generation`.
  * 2. For an unreachable region, its last cached answer.
@@ -10,7 +10,7 @@
  * the data is too old for the client (`maxAgeMs`, `requireLive`), the region is only reported as missing.
  */
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
-import type { Ask, Missing, Plan } from "./lookup-plan.js";
+import type { PlannedRequest, Missing, Plan } from "./lookup-plan.js";
 import type { PlacedRegion, RegionAnswer } from "./placement.js";
 import { type AnswerWithMachines, BEHIND, entryFromAnswer, entryFromCache, entryFromIndex } from "./region-entry.js";
 
@@ -21,7 +21,7 @@ type Contribution = { readonly placed?: PlacedRegion; readonly missing?: Missing
 
 export function contributionFromAnswer(
   plan: Plan,
-  ask: Ask,
+  ask: PlannedRequest,
   answer: RegionAnswer | undefined,
   elapsedMs: number,
 ): Contribution {
@@ -38,12 +38,17 @@ export function contributionFromAnswer(
 }
 
 /** Returns the contribution of a region that has answered with its machines. */
-function contributionFromMachines(plan: Plan, ask: Ask, answer: AnswerWithMachines, elapsedMs: number): Contribution {
+function contributionFromMachines(
+  plan: Plan,
+  ask: PlannedRequest,
+  answer: AnswerWithMachines,
+  elapsedMs: number,
+): Contribution {
   const { region, ageMs, isBehind = false, lack: whyIncomplete } = answer;
   // `isBehind` means that the answering agent may lack recent changes, so the answer does not count as live.
   if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, whyIncomplete ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
-  const placed = withAtMost(entryFromAnswer(plan, ask, answer), plan.instancesMax, plan.endpointRules);
+  const placed = withAtMostMachines(entryFromAnswer(plan, ask, answer), plan.instancesMax, plan.endpointRules);
   if (whyIncomplete === undefined) return { placed: withTruncationNote(placed) };
   // The region may have further machines, so it is reported as missing too.
   return { placed: { ...placed, note: whyIncomplete }, missing: { region, reason: whyIncomplete } };
@@ -55,7 +60,7 @@ function contributionFromMachines(plan: Plan, ask: Ask, answer: AnswerWithMachin
  */
 function contributionFromCache(
   plan: Plan,
-  ask: Ask,
+  ask: PlannedRequest,
   { reason, last }: Extract<RegionAnswer, { outcome: "unreachable" }>,
 ): Contribution | undefined {
   if (last === undefined || plan.requireLive || last.ageMs > plan.maxAgeMs) return undefined;
@@ -63,7 +68,7 @@ function contributionFromCache(
 }
 
 /** Returns a region's contribution from its index entry. `note` says why there is no usable answer. */
-export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Contribution {
+export function contributionFromIndex(plan: Plan, ask: PlannedRequest, note: string, elapsedMs: number): Contribution {
   const { region } = ask;
   // A probe asks a region for which the index does not list the app, so there is no entry to fall back on.
   if (ask.reason === "probe") return { missing: { region, reason: note } };
@@ -76,7 +81,7 @@ export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapse
 }
 
 /** Truncates the region to `max` machines, preferring healthy machines. */
-export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
+export function withAtMostMachines(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
   const instances = truncateMachines(placed, max, rules);
   const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;
   return instances === placed.instances ? placed : { ...placed, instances, leftOut };

@@ -1,19 +1,19 @@
 /**
  * Builds one region's entry (`PlacedRegion`) in the result of a router's lookup. There is one function for each place
- * that the data can come from. `Ask` is the planned request, with what the router knew about the region beforehand:
+ * that the data can come from. `PlannedRequest` is the planned request, with what the router knew about the region beforehand:
  *
  * - `class` is `serving` if the global index knows of a started machine there, and otherwise `standby`.
  * - `grade` is `fresh`, `stale` or `expired`, by the age of the region's last heartbeat.
  */
 import { failoverFields } from "./failover-fields.js";
-import type { Ask, Plan } from "./lookup-plan.js";
+import type { PlannedRequest, Plan } from "./lookup-plan.js";
 import type { LastAnswer, PlacedRegion, RegionAnswer, RegionDetails } from "./placement.js";
 
 export type AnswerWithMachines = Extract<RegionAnswer, { outcome: "here" }>;
 
 export const BEHIND = "its agents are still catching up";
 
-export function entryFromAnswer(plan: Plan, ask: Ask, answer: AnswerWithMachines): PlacedRegion {
+export function entryFromAnswer(plan: Plan, ask: PlannedRequest, answer: AnswerWithMachines): PlacedRegion {
   const { region, machines, ageMs, isBehind = false } = answer;
   return {
     region,
@@ -27,7 +27,7 @@ export function entryFromAnswer(plan: Plan, ask: Ask, answer: AnswerWithMachines
 }
 
 /** Lists the last known machines of an unreachable region. The source `kept` means "cached". */
-export function entryFromCache(plan: Plan, ask: Ask, last: LastAnswer, note: string): PlacedRegion {
+export function entryFromCache(plan: Plan, ask: PlannedRequest, last: LastAnswer, note: string): PlacedRegion {
   return {
     region: ask.region,
     class: ask.class,
@@ -42,7 +42,7 @@ export function entryFromCache(plan: Plan, ask: Ask, last: LastAnswer, note: str
 }
 
 /** The index only says that the region has the app, so this entry has no machines. */
-export function entryFromIndex(plan: Plan, ask: Ask, ageMs: number, note: string): PlacedRegion {
+export function entryFromIndex(plan: Plan, ask: PlannedRequest, ageMs: number, note: string): PlacedRegion {
   const { region, grade } = ask;
   return { region, class: ask.class, grade, ageMs, source: "index", instances: [], note, ...failoverFields(ask, plan) };
 }

@@ -1,17 +1,17 @@
 /**
- * Sorts the regions that a router's lookup will ask (each an `Ask`), best first. `planResolve` calls this. Health
+ * Sorts the regions that a router's lookup will ask (each an `PlannedRequest`), best first. `planResolve` calls this. Health
  * counts first, then distance from the client, then the router's round-trip time. A hash of the app's name breaks ties.
  *
  * The age of a heartbeat is ignored, because after a router's restart the first heartbeat to arrive would win.
  * `contact`, which is undefined for a live region, already says whether a region is responding.
  */
 import { rendezvous } from "@patina/base";
-import { distanceTo, type Location, type Near, rankOf, rttRank } from "./near.js";
-import type { Ask, RouterView } from "./lookup-plan.js";
+import { distanceTo, type Location, type Near, healthRankOf, rttRank } from "./near.js";
+import type { PlannedRequest, RouterView } from "./lookup-plan.js";
 
 /** In each number, lower is better. */
 interface ScoredAsk {
-  readonly ask: Ask;
+  readonly ask: PlannedRequest;
   readonly healthRank: number;
   readonly distance: number;
   readonly roundTripRank: number;
@@ -22,13 +22,18 @@ interface ScoredAsk {
  * A region that has dropped back because of its health gets `nearerThan`, the farther regions that have overtaken it.
  * For a client in a lost `fra`, the order may be `iad`, `fra`, and `fra` then has `nearerThan: ["iad"]`.
  */
-export function sortByPreference(view: RouterView, app: string, asks: readonly Ask[], near: Near | undefined): Ask[] {
+export function sortByPreference(
+  view: RouterView,
+  app: string,
+  asks: readonly PlannedRequest[],
+  near: Near | undefined,
+): PlannedRequest[] {
   const locationOf = (region: string): Location | undefined => view.regions.get(region)?.location;
   const names = asks.map(({ region }) => region);
   const hashPositions = new Map(rendezvous(app, names).map((region, position) => [region, position]));
   const scored = asks.map((ask) => ({
     ask,
-    healthRank: rankOf(ask),
+    healthRank: healthRankOf(ask),
     distance: distanceTo(ask.region, near, locationOf),
     roundTripRank: rttRank(view.rttMs?.(ask.region)),
     hashPosition: hashPositions.get(ask.region) ?? 0,

@@ -2,7 +2,7 @@
  * Finds out whether the regions that were asked about an app have reported a healthy machine. If they have not, the
  * lookup has to search further regions.
  */
-import { placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
+import { locateMachines, type RegionMachines, explainIfUnhealthy } from "@patina/endpoints";
 import type { Plan } from "./lookup-plan.js";
 import type { InstanceRow, RegionAnswer } from "./placement.js";
 
@@ -18,13 +18,13 @@ export function reportedMachines(asks: Plan["asks"], answers: readonly RegionAns
 }
 
 export function hasHealthyMachine(reported: RegionMachines[], endpointRules: Plan["endpointRules"]): boolean {
-  // `whyOut` gives the reason why a machine gets no traffic, such as a drained worker, or undefined if there is none.
+  // `explainIfUnhealthy` gives the reason why a machine gets no traffic, such as a drained worker, or undefined if there is none.
   const isHealthy = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
-    region !== undefined && whyOut(region, row, endpointRules) === undefined;
+    region !== undefined && explainIfUnhealthy(region, row, endpointRules) === undefined;
   // Unless machines are moving between regions, the search can stop at the first healthy row.
   if (reported.every(({ moves }) => moves === undefined))
     return reported.some((region) => region.instances.some((row) => isHealthy(region, row)));
-  // A moving machine can have a row in two regions. `placesOf` examines all rows, and picks the one that counts.
+  // A moving machine can have a row in two regions. `locateMachines` examines all rows, and picks the one that counts.
   const byName = new Map(reported.map((it) => [it.region, it]));
-  return placesOf(reported).some(({ region, row }) => isHealthy(byName.get(region), row));
+  return locateMachines(reported).some(({ region, row }) => isHealthy(byName.get(region), row));
 }

@@ -4,10 +4,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { PlacedRegion } from "./placement.js";
 import { type CallerList, callerList, machineShares } from "./caller-list.js";
-import type { Question, Viewpoint } from "./caller-question.js";
+import type { EndpointSelection, Viewpoint } from "./caller-question.js";
 import { AS_MINORITY } from "./near.js";
 
-type Caller = Question & Viewpoint;
+type Caller = EndpointSelection & Viewpoint;
 
 const NAMES = ["a", "b", "c"];
 const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));

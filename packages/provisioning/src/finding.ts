@@ -23,7 +23,10 @@ export function note(what: string, text: string): Finding {
 }
 
 /** Runs one check, and converts any error into problems, so that the remaining checks still run. */
-export async function attempt(what: string, check: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
+export async function catchAsFindings(
+  what: string,
+  check: () => Promise<readonly Finding[]>,
+): Promise<readonly Finding[]> {
   try {
     return await check();
   } catch (thrown) {

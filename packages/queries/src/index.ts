@@ -11,5 +11,5 @@ export { addJsonContains } from "./engine/sql-functions.js";
 export { realText, typedCellsText } from "./engine/value-text.js";
 export { defaultLiveQueriesConfig } from "./live/config.js";
 export { LiveQueriesHost } from "./live/host.js";
-export { type Requester, defaultReaderPoolConfig, ReaderPool, type Rehearse } from "./readers/pool.js";
+export { type Requester, defaultReaderPoolConfig, ReaderPool, type RunTrial } from "./readers/pool.js";
 export { serveQueries } from "./readers/serve-queries.js";

@@ -62,7 +62,7 @@ export class Lease {
    * Like `renewWith`, but the first call waits until the agent has the lease, and throws if the agent is unavailable.
    * Rows that never had a lease would stay healthy forever if the registrar died.
    */
-  async take(report: LeaseReport): Promise<void> {
+  async acquireAndRenewWith(report: LeaseReport): Promise<void> {
     if (!this.#hasRequestedLease) {
       await this.#send(report).catch((thrown: unknown) => {
         if (!isRefusal(thrown)) throw thrown; // If the agent rejects the lease, the next renewal reports that.

@@ -12,7 +12,7 @@ export type SourceName = (typeof SOURCES)[number] | "kubernetes";
 /** Used in place of a service id for a check or maintenance mode that applies to all services of the worker. */
 export const WHOLE_WORKER = "";
 
-export function nameOf(serviceId: string): string {
+export function describeServiceOrWorker(serviceId: string): string {
   return serviceId === WHOLE_WORKER ? "the worker" : `service ${serviceId}`;
 }
 

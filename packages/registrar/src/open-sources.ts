@@ -8,7 +8,7 @@
  */
 import type { PatinaClient } from "@patina/api/client";
 import type { Self } from "@patina/consul-protocol";
-import { consulListener, ownAgent } from "./consul/catalog-relay.js";
+import { relayToConsulListener, relayToOwnAgent } from "./consul/catalog-relay.js";
 import { ConsulAgent } from "./consul/consul-agent.js";
 import type { ContainerSettings } from "./containers/container.js";
 import { Docker } from "./containers/docker.js";
@@ -16,7 +16,7 @@ import { ServiceFiles } from "./files/service-files.js";
 import type { ConsulApi } from "./follow/consul-api.js";
 import type { Names } from "./follow/confirmed-services.js";
 import { FollowedConsul } from "./follow/followed-consul.js";
-import { chooseConsulSource } from "./follow/switching.js";
+import { switchConsulMode } from "./follow/switching.js";
 import type { Source, SourceName } from "./listing.js";
 import { OwnRows } from "./own-rows.js";
 import type { StoredRows } from "./row-changes.js";
@@ -75,12 +75,12 @@ export async function openSources(
   if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, stateLocation, takesTtlUpdates));
 
   // `--consul` and `--from-consul` write the same rows. If the operator has switched from one flag to the other,
-  // `chooseConsulSource` throws rather than let the new source delete rows that still get traffic.
+  // `switchConsulMode` throws rather than let the new source delete rows that still get traffic.
   const isMirroring = fromConsul !== undefined;
-  if (consul !== undefined || isMirroring) await chooseConsulSource(client, stateLocation, isMirroring);
+  if (consul !== undefined || isMirroring) await switchConsulMode(client, stateLocation, isMirroring);
 
   // The imitated Consul agent forwards lookups to the URL in `--consul-catalog`, or else to this worker's Patina agent.
-  const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
+  const catalog = consul?.catalog === undefined ? relayToOwnAgent(client) : relayToConsulListener(consul.catalog);
   const consulServer = consul && new ConsulAgent({ address: consul.address, catalog, place: stateLocation, self, say });
   if (consulServer !== undefined) sources.set("consul", consulServer);
 

@@ -9,7 +9,7 @@ import { HealthChecks } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
 import type { ApiServerOptions } from "./kubernetes/api-server.js";
 import { Cluster } from "./kubernetes/cluster.js";
-import { OriginError, refuseForeignRows } from "./kubernetes/origin.js";
+import { OriginError, assertNoOtherClusterRows } from "./kubernetes/origin.js";
 import { Lease } from "./lease.js";
 import type { Worker } from "./open-sources.js";
 import { OwnRows } from "./own-rows.js";
@@ -41,7 +41,7 @@ export async function keepClusterRegistered(
   // records its cluster's CA (`origin`), and this check throws an `OriginError` if it finds rows with another CA.
   const rows = new OwnRows(client, NO_WORKER, sourceName, async (columns) => {
     const clusterName = clusterOfSource(sourceName) ?? "";
-    return refuseForeignRows(client, clusterName, cluster.origin, columns);
+    return assertNoOtherClusterRows(client, clusterName, cluster.origin, columns);
   });
   const registrar = new Registrar({
     name: "kubernetes",

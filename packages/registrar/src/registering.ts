@@ -46,7 +46,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       say(`the worker's address is now ${address.host}`);
       wakeAll();
     });
-    await address.follow(stop);
+    await address.startRefreshing(stop);
 
     // Start the health checks of the file-based services before serving the Consul API, because the first API request
     // may refer to such a service.
@@ -54,12 +54,12 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       .get("file")
       ?.list()
       .catch(() => undefined);
-    if (fileListing !== undefined) health.follow("file", fileListing);
+    if (fileListing !== undefined) health.syncWithListing("file", fileListing);
     // A Consul API request waits until the registrars have written their rows. The Docker registrar is left out,
     // because Docker may be slow to list its containers.
     const awaitedRegistrars = registrars.filter(({ name }) => name !== "docker");
     const untilRowsWritten = async (): Promise<void> => {
-      await Promise.all(awaitedRegistrars.map(async ({ registrar }) => registrar.untilListed()));
+      await Promise.all(awaitedRegistrars.map(async ({ registrar }) => registrar.wakeAndWaitForPass()));
     };
     const server = await consulServer?.serve(health, wakeAll, untilRowsWritten);
 

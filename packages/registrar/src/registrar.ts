@@ -40,7 +40,7 @@ export class Registrar {
   readonly wake = (): void => this.#woken.abort();
 
   /** Asks for a pass, and resolves when it has succeeded or failed, or after a short timeout. */
-  untilListed(): Promise<void> {
+  wakeAndWaitForPass(): Promise<void> {
     this.wake();
     return this.#waiters.wait();
   }
@@ -56,7 +56,7 @@ export class Registrar {
       let problems: string[];
       let pauseMs = FULL_PASS_EVERY_MS;
       try {
-        problems = await this.#rowSync.pass(stop);
+        problems = await this.#rowSync.runPass(stop);
         this.#waiters.passSucceeded();
       } catch (thrown) {
         // Suspend the renewals, because the rows may now be out of date.

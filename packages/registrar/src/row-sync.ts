@@ -14,7 +14,7 @@ import type { OwnRows } from "./own-rows.js";
 import type { Row, StoredRows } from "./row-changes.js";
 import type { Say } from "./say.js";
 import { UnlistedRows } from "./unlisted-row.js";
-import { countsAsFailing, type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
+import { countsAsFailing, type Reason, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.js";
 import type { WorkerLocation } from "./worker-address.js";
 
 export interface RowSyncOptions {
@@ -53,12 +53,12 @@ export class RowSync {
   }
 
   /** Brings the rows up to date, and returns the problems to log. Throws if the source or the agent is down. */
-  async pass(stop: AbortSignal): Promise<string[]> {
+  async runPass(stop: AbortSignal): Promise<string[]> {
     const { name, source, rows, health, lease, say } = this.#options;
     // 1. List the services, and start or stop health checks to match. The source omits the services of a file or
     // container that it cannot read. `addTo` adds those services back, so that their rows are not deleted.
     const listing = this.#unlistedRows.addTo(await source.list());
-    health.follow(name, listing);
+    health.syncWithListing(name, listing);
     if (!this.#hasAwaitedFirstResults) await health.untilFirstResults(name, stop);
     this.#hasAwaitedFirstResults = true;
     if (stop.aborted) return [];
@@ -75,13 +75,13 @@ export class RowSync {
     const currentProblems = (): string[] => [
       ...listing.problems,
       ...warnings,
-      ...health.sharedIds(name), // These are warnings about checks with duplicate ids.
+      ...health.duplicateIdWarnings(name), // These are warnings about checks with duplicate ids.
       ...this.#lastWriteProblems,
     ];
 
     // 3. Correct the existing rows, take the lease, and then add the new rows. An earlier lease would cover wrong rows.
     // With a later lease, a crash could leave a new row that has no lease to expire, and stays healthy forever.
-    const takeLease = async (): Promise<void> => lease.take(leaseReportOf(failing, currentProblems()));
+    const takeLease = async (): Promise<void> => lease.acquireAndRenewWith(leaseReportOf(failing, currentProblems()));
     this.#lastWriteProblems = await rows.write(wantedRows, say, takeLease);
 
     // 4. Update the lease's report, because `currentProblems` now includes the problems of this write.
@@ -101,7 +101,7 @@ export class RowSync {
         isAwaited: existedAtStart && !running.hasResult,
       }));
     checks.push(...(service.results ?? []).map((result) => ({ ...result, isAwaited: false })));
-    const maintenance = health.maintenanceOf(service.id) ?? health.maintenanceOf(WHOLE_WORKER);
+    const maintenance = health.maintenanceReasonOf(service.id) ?? health.maintenanceReasonOf(WHOLE_WORKER);
     const stateAtStart = earlier.get(service.id)?.["state"] as string | undefined;
     return verdictOn({ service, maintenance, checks, earlier: stateAtStart, isOnlyPassing });
   }
@@ -125,7 +125,7 @@ export class RowSync {
       const id = rows.idOf(service.id);
       if (reason === undefined) continue;
       // A check's output can differ with each probe. Keep the first output of each cause, so the report stays stable.
-      this.#failureReasons.set(id, steadyReason(before.get(id), reason));
+      this.#failureReasons.set(id, keepReasonIfSameCause(before.get(id), reason));
       if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
     }
     return new Map([...this.#failureReasons].map(([id, reason]) => [id, reasonText(reason)]));

@@ -93,7 +93,7 @@ export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredServi
 }
 
 /** Returns the earlier reason if the cause is unchanged, so that the agent need not replicate each probe's output. */
-export function steadyReason(before: Reason | undefined, now: Reason): Reason {
+export function keepReasonIfSameCause(before: Reason | undefined, now: Reason): Reason {
   return before?.cause === now.cause ? before : now;
 }
 

@@ -56,7 +56,7 @@ export class WorkerAddress implements WorkerLocation {
   }
 
   /** Resolves after the first refresh, and keeps refreshing in the background until `stop`. */
-  async follow(stop: AbortSignal): Promise<void> {
+  async startRefreshing(stop: AbortSignal): Promise<void> {
     await this.#refresh();
     if (stop.aborted) return;
     const end = everySecondsWithoutOverlap(REFRESH_EVERY_SECONDS, async () => this.#refresh());

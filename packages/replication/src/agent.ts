@@ -142,9 +142,9 @@ export class Agent {
         return [
           ...this.#streamUpkeep.rotateTemporaryStream(this.#hasSynced, this.#slowdown, now),
           ...this.#components.duplicateSelf.onRound(now),
-          ...this.#components.seedDialer.next(this.members(), this.#seesNoPeer, now),
+          ...this.#components.seedDialer.dialNextIfDue(this.members(), this.#seesNoPeer, now),
           ...this.#updateMemberTable(now),
-          ...this.#routeReplicaEffects(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
+          ...this.#routeReplicaEffects(this.#replica.onWake(timer, this.#peers.peersToSyncWith(), now)),
         ];
       default: // The replica's other timers need no list of peers.
         return this.#routeReplicaEffects(this.#replica.onWake(timer, [], now));
@@ -192,7 +192,7 @@ export class Agent {
    * joining agent drops the event until it sees the cluster's data: a member table that lists the live members.
    */
   #onSynced(syncedEvent: Effect): Effect[] {
-    this.#joining.onSynced(() => [...this.#peers.up().keys()]); // Ends joining if the table lists these members.
+    this.#joining.finishIfMembersListed(() => [...this.#peers.up().keys()]); // Ends joining if the table lists these members.
     // While the global index lists unknown agents in this region (`clusterMayExist`), the agent keeps joining whatever
     // the table lists. The sync is then recorded, and takes effect when joining ends.
     const mayHaveSyncedWithEmptyPeer = this.isJoining && !this.#joining.clusterMayExist;
@@ -209,7 +209,7 @@ export class Agent {
   /** Marks the agent as synced if it has found no peer to catch up with. Otherwise schedules another check. */
   #checkIfAlone(): Effect[] {
     // From now on, the member table need list only a majority of the live members for joining to end.
-    this.#joining.noteWaited();
+    this.#joining.acceptMajorityFromNow();
     if (this.isJoining) return this.#scheduleAloneCheck();
     // If a later process claims this node's id, the members may be ignoring this agent, which then only seems alone.
     const mayBeIgnored = this.#components.supersededState.isContested;
@@ -230,7 +230,7 @@ export class Agent {
   }
 
   /** Returns the other members, in the form that is saved for this node's next start. */
-  remember(now: Now): RememberedMember[] {
+  membersToSave(now: Now): RememberedMember[] {
     return [...this.#peers.former(), ...this.members()].map((member) => ({
       ...member,
       goneForMs: this.#replica.goneForMs(member.nodeId, now),
@@ -290,7 +290,7 @@ export class Agent {
   }
 
   /** Whether an anti-entropy round at this time would sync the database to disk. */
-  syncsAt(now: Now): boolean {
-    return this.#replica.syncsAt(now);
+  wouldSyncDiskAt(now: Now): boolean {
+    return this.#replica.wouldSyncDiskAt(now);
   }
 }

@@ -18,8 +18,8 @@ export function runEvictionRound(
   now: Now,
 ): { questions: readonly Effect[]; replicaEffects: readonly ReplicaEffect[] } {
   const { node: self, delivery, peers, streams, reachability, replica } = components;
-  // In a large cluster (`isRelayed`), members do not all connect to each other, so a missing connection means nothing.
-  const expectedPeers = delivery.isRelayed ? [] : [...peers.up().keys()];
+  // In a large cluster (`isLargeCluster`), members do not all connect to each other, so a missing connection means nothing.
+  const expectedPeers = delivery.isLargeCluster ? [] : [...peers.up().keys()];
   const seen = observeMembers(components, expectedPeers, now);
   // Among this agent and its connected peers, only the member with the lowest id sends questions.
   const hasLowestId = coordinatorAmong(self, streams.reachable()) === self;
@@ -36,8 +36,8 @@ function observeMembers(components: AgentComponents, expectedPeers: readonly Nod
     // The live members. Every other member is presumed down.
     heardOf: lastHeardMsByLiveMember,
     // Confirms the presumption. Failed probes need no confirmation, but a missing connection needs that of every peer.
-    isGone: (node) => !expectedPeers.includes(node) || reachability.isUnreachedByAll(node),
-    isMissed: (node) => peers.isMissed(node), // Still live, but suspected or disconnected.
+    isConfirmedDown: (node) => !expectedPeers.includes(node) || reachability.isUnreachedByAll(node),
+    isSuspectOrDisconnected: (node) => peers.isSuspectOrDisconnected(node), // Still live, but suspected or disconnected.
     stateOf: (node) => peers.member(node)?.state,
     returned: freshnessMonitor.returnedMembers, // Seen running since their departure was recorded.
     isStale: freshnessMonitor.freshness.staleSinceMs !== undefined, // This agent's own data may be outdated.

@@ -63,7 +63,7 @@ export class FrameRouter {
       return this.#closeFaultyStream(stream, "malformed-frame", thrown.message);
     }
     if (frame.kind === "hello") return this.#onHello(stream, frame, now, actions);
-    if (streams.isRefused(stream)) return []; // This agent has already rejected the stream.
+    if (streams.isRefusedByUs(stream)) return []; // This agent has already rejected the stream.
     if (streams.hasOwnNodeId(stream)) return this.#onFrameFromOwnNodeId(stream, frame, now);
     const from = streams.nodeOf(stream);
     if (from !== undefined) return this.#onMemberFrame(from, stream, frame, now, actions);
@@ -79,7 +79,7 @@ export class FrameRouter {
     const { effects, node: connectedPeer, refused: refusal } = streams.onHello(stream, hello);
     if (refusal !== undefined) return [...effects, refusalEvent(stream, refusal)];
     if (connectedPeer === undefined) return effects; // The stream is not ready for replication.
-    return [...effects, ...actions.routeReplicaEffects(replica.greet(connectedPeer, now))];
+    return [...effects, ...actions.routeReplicaEffects(replica.onPeerConnected(connectedPeer, now))];
   }
 
   /** Handles a frame from a process that claims this node's own id. Ignores all kinds except `start` and `outlived`. */
@@ -87,7 +87,7 @@ export class FrameRouter {
     const { duplicateSelf } = this.#agent;
     if (frame.kind === "start") return duplicateSelf.onStart(stream, frame, now);
     if (frame.kind !== "outlived") return [];
-    duplicateSelf.onOutlived(frame, now);
+    duplicateSelf.onLaterProcessReported(frame, now);
     return this.#onLaterProcessReported(stream, frame, now);
   }
 
@@ -105,7 +105,7 @@ export class FrameRouter {
     }
 
     // The remaining frames also tell the failure detector that their sender is alive.
-    const signOfLife = duplicatePeers.isSignOfLife(stream, member) ? peers.heard(from, now) : [];
+    const signOfLife = duplicatePeers.isSignOfLife(stream, member) ? peers.reportSignOfLife(from, now) : [];
 
     // `mark-want` measures lag by asking "What is your latest transaction?", and `mark` is the answer. A `lapses`
     // frame, which lists expired leases, may follow the answer.
@@ -126,8 +126,11 @@ export class FrameRouter {
   #onLaterProcessReported(stream: StreamId, report: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
     const { streams, supersededState } = this.#agent;
     const { isThere: isStillRunning, ...laterProcess } = report;
-    const events = supersededState.onOutlived(laterProcess, isStillRunning, now);
-    return [...streams.onRefused(stream, "outlived"), ...events.map((event): Effect => ({ kind: "event", event }))];
+    const events = supersededState.onLaterProcessReported(laterProcess, isStillRunning, now);
+    return [
+      ...streams.onRefusedByPeer(stream, "outlived"),
+      ...events.map((event): Effect => ({ kind: "event", event })),
+    ];
   }
 }
 

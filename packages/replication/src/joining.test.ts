@@ -9,11 +9,11 @@ test("a newcomer that has caught up only with another newcomer goes on waiting",
   const joining = new Joining(database, true, ["seed:1"]);
   const waitsKnowing = (enlisted: number[]): boolean => {
     database.members = { ...database.members, roster: () => enlisted.map(idOf) };
-    joining.onSynced(() => [2, 3, 4].map(idOf));
+    joining.finishIfMembersListed(() => [2, 3, 4].map(idOf));
     return joining.isWaiting;
   };
   expect([waitsKnowing([1, 2]), waitsKnowing([1, 2, 3])]).toEqual([true, true]);
-  joining.noteWaited();
+  joining.acceptMajorityFromNow();
   expect([waitsKnowing([1, 2]), waitsKnowing([1, 2, 3])]).toEqual([true, false]);
 });
 

@@ -2,11 +2,11 @@
  * Keeps the replication agent's copy of the member list, which the failure detector updates through events. The list
  * answers three questions:
  *
- * - With whom should this agent compare its data? (`syncPeers`)
+ * - With whom should this agent compare its data? (`peersToSyncWith`)
  * - After a restart, who could reveal that this node's disk was rolled back to an old copy? (`confirmingMembers`)
- * - Who has gone quiet, and may have to be removed from the cluster? (`isMissed`, `lastHeardOfLive`)
+ * - Who has gone quiet, and may have to be removed from the cluster? (`isSuspectOrDisconnected`, `lastHeardOfLive`)
  *
- * A stream is a connection to a member, and a frame is a message on a stream. In a large cluster (`isRelayed`), an
+ * A stream is a connection to a member, and a frame is a message on a stream. In a large cluster (`isLargeCluster`), an
  * agent keeps streams to only some members.
  */
 import { isUpFor, type NodeId, type Now } from "@patina/base";
@@ -116,12 +116,13 @@ export class PeerSelection {
    * member table (`enlisted`). In a large cluster, the members that this agent keeps a stream to are enough.
    */
   confirmingMembers(enlisted: readonly NodeId[]): NodeId[] {
-    if (this.#delivery.isRelayed) return [...this.up().keys()].filter((node) => this.#delivery.keepsStreamTo(node));
+    if (this.#delivery.isLargeCluster)
+      return [...this.up().keys()].filter((node) => this.#delivery.keepsStreamTo(node));
     return [...new Set([...enlisted, ...this.up().keys()])].filter((node) => node !== this.#node);
   }
 
   /** Returns the connected peers to compare data with. Unfit peers are normally used only if no peer is fit. */
-  syncPeers(): readonly NodeId[] {
+  peersToSyncWith(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
     // A replica that is known to lack rows uses the unfit peers too, because any member may have the missing rows.
     if (!this.#database.isComplete) return reachable;
@@ -138,7 +139,7 @@ export class PeerSelection {
   }
 
   /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
-  isMissed(node: NodeId): boolean {
+  isSuspectOrDisconnected(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
     if (state === "suspect") return true;
     const isAlive = isUpFor("work", state); // True only for the state `alive`.
@@ -161,7 +162,7 @@ export class PeerSelection {
   }
 
   /** Tells the failure detector that a frame has arrived from the node, at most once per `heardEveryMs`. */
-  heard(node: NodeId, now: Now): Effect[] {
+  reportSignOfLife(node: NodeId, now: Now): Effect[] {
     if (now.monotonicMs - this.#lastHeardMs(node) < this.#config.heardEveryMs) return [];
     this.#heardMs.set(node, now.monotonicMs);
     this.#disconnected.delete(node);

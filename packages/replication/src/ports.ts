@@ -56,7 +56,7 @@ export type Departure = "left" | "dead";
  */
 export interface DeletionsPort {
   /** Allows the tombstones that no member needs any more to be purged. */
-  noteStable(
+  startPurge(
     /** The versions that every member holds, together with all the older writes that these versions overwrote. */
     heldByAll: Heads,
     /** A tombstone from `heldByAll` may be purged if it is older than this timestamp. */
@@ -68,26 +68,26 @@ export interface DeletionsPort {
   ): void;
   /** Whether the number of tombstones is nearing the limit above which they are purged early. Throws `store-failed`. */
   areMany(): boolean;
-  /** Stops purging until the next `noteStable`. */
+  /** Stops purging until the next `startPurge`. */
   pause(): void;
   /** Records that this replica has caught up with every member. Throws `store-failed`. */
   noteCaughtUp(): void;
 
-  // `forgotten`, `horizon` and `settled` describe past purges, and may throw `store-failed`. In their examples, A's
+  // `latestPurgedVersions`, `horizon` and `versionsHeldAtPurge` describe past purges, and may throw `store-failed`. In their examples, A's
   // version 9 deleted a row at 10:00, and this replica purged the tombstone when it had A's versions up to 40.
 
   /**
    * Returns the latest versions whose tombstones were purged, here or by a peer whose rows were merged: `{ A: 9 }`. The
    * result stays the same object until more is purged.
    */
-  forgotten(): Heads;
+  latestPurgedVersions(): Heads;
   /** The timestamp of the newest purged tombstone: 10:00. It is 0 if nothing has been purged. */
   readonly horizon: Hlc;
   /**
    * Returns the versions that this replica held in full when it purged: `{ A: 40 }`. A peer that missed the deletion
    * may still have the row from one of these versions. A merge of that peer skips them, or the row would come back.
    */
-  settled(): Heads;
+  versionsHeldAtPurge(): Heads;
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Opens and closes an agent's streams (its connections to other members) as members come and go. In a small cluster,
- * every member has a stream to every other. In a large cluster (`isRelayed`), an agent keeps streams to only some
+ * every member has a stream to every other. In a large cluster (`isLargeCluster`), an agent keeps streams to only some
  * members, which relay its changes to the rest. The methods return effects for the caller to carry out.
  */
 import type { NodeId, Now } from "@patina/base";
@@ -21,7 +21,8 @@ export class StreamUpkeep {
     const { delivery, peers, streams } = this.#components;
     // If the same process was up before and is still up, it has at most switched between alive and suspect, which
     // affects no stream. Such switches are frequent in a large cluster, which therefore skips the update.
-    const keepsSameStreams = delivery.isRelayed && isUp(member) && isSameProcess(peers.up().get(member.nodeId), member);
+    const keepsSameStreams =
+      delivery.isLargeCluster && isUp(member) && isSameProcess(peers.up().get(member.nodeId), member);
     peers.onMember(member);
     const effects: Effect[] = [];
     if (!isUp(member)) effects.push(...streams.disconnect(member.nodeId));
@@ -35,7 +36,7 @@ export class StreamUpkeep {
   /** Updates the streams. A large cluster waits briefly, so that one update covers many members that join at once. */
   updateStreamsSoon(): Effect[] {
     const { config, peers } = this.#components;
-    // Count the members instead of using `isRelayed`, which changes only when the streams are updated.
+    // Count the members instead of using `isLargeCluster`, which changes only when the streams are updated.
     if (peers.count <= config.gossip.directMembersMax) return this.updateStreams();
     if (this.#isStreamUpdateDue) return [];
     this.#isStreamUpdateDue = true;
@@ -48,7 +49,7 @@ export class StreamUpkeep {
     this.#isStreamUpdateDue = false;
     // A member is fit to pass changes on unless it is lagging or flapping.
     const effects = delivery.updateStreams(peers.up(), (node) => peers.isFit(node));
-    replica.isRelayed = delivery.isRelayed;
+    replica.isLargeCluster = delivery.isLargeCluster;
     return effects;
   }
 
@@ -60,8 +61,8 @@ export class StreamUpkeep {
     const { delivery, peers, rotatingSync } = this.#components;
     const keepsStreamTo = (node: NodeId): boolean => delivery.keepsStreamTo(node);
     // Until the agent has caught up (`hasSynced`), use no temporary streams: they close too soon for catching up.
-    if (!delivery.isRelayed || !hasSynced) return rotatingSync.end(keepsStreamTo);
-    return rotatingSync.next(peers.up(), keepsStreamTo, now, slowdown);
+    if (!delivery.isLargeCluster || !hasSynced) return rotatingSync.end(keepsStreamTo);
+    return rotatingSync.rotateIfDue(peers.up(), keepsStreamTo, now, slowdown);
   }
 
   /** Handles a closed stream. `isRefused` means that nothing was listening at the dialled address. */

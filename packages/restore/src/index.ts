@@ -9,23 +9,23 @@
  *   store/         moves a fleet to another object store
  *   with-backup/, proof/   tests of both packages together
  */
-export { askAgents } from "./procedures/running-agents.js";
-export { testRestorePrefix } from "./procedures/checkpoint-store.js";
+export { findRunningAgents } from "./procedures/running-agents.js";
+export { prepareTempDirPrefix } from "./procedures/checkpoint-store.js";
 export { locateFleetStore, openFleetStore, namedStore } from "./procedures/fleet-store.js";
-export { type KeyOwner, refuseUnusedStore, storesOf } from "./procedures/rotation-guard.js";
+export { type KeyOwner, assertRightStoreToRotate, storesOf } from "./procedures/rotation-guard.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
-export { answersRouters } from "./procedures/routers.js";
+export { isReachableFromRouter } from "./procedures/routers.js";
 export { readStoreStatus } from "./procedures/store-status.js";
 export type { Difference, Outcome, ShownRow } from "./rewrite/difference.js";
 export { ABSENT_OWNERS, type RewriteOptions } from "./rewrite/rewrite.js";
 export { RowFilter, type SalvageFilters } from "./salvage/filter.js";
 export { countSalvage } from "./salvage/count.js";
 export { replaySalvage } from "./salvage/replay.js";
-export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/sources.js";
+export { dismissFile, type HeldFile, listAgentSalvageFiles, type Source } from "./salvage/sources.js";
 export { exportCheckpoint } from "./undo/export.js";
 export { undoRegion } from "./undo/undo.js";
-export { keyUsers } from "./store/key-users.js";
+export { describeHostsOnOldKeys } from "./store/key-users.js";
 export { surveyFleet } from "./store/survey.js";
-export { fillNewStore, switchAgents } from "./store/move-store.js";
+export { copyAndCommitMove, switchAgents } from "./store/move-store.js";
 export type { RestorePlan } from "./procedures/request.js";

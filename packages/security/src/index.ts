@@ -19,7 +19,7 @@ export {
   authoritiesIn,
   type Credentials,
   expiryOf,
-  authorityOf,
+  issuingCaFingerprint,
   fingerprintsOf,
   parseCredentials,
   validityProblem,
@@ -48,7 +48,13 @@ export {
   signEnrolmentRequest,
 } from "./enrolment/enrolment-request.js";
 export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.js";
-export { idInJoinToken, type JoinToken, readJoinToken, refuseExpired, signJoinToken } from "./enrolment/join-token.js";
+export {
+  idInJoinToken,
+  type JoinToken,
+  readJoinToken,
+  assertJoinTokenNotExpired,
+  signJoinToken,
+} from "./enrolment/join-token.js";
 export {
   readSecret,
   readSecurity,
@@ -68,7 +74,7 @@ export {
 export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
 export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./requests/credential-ids.js";
-export { extensionOf, type Grant, grantedBy, takeoverOf, signGrant } from "./requests/grant.js";
+export { extensionOf, type Grant, verifyGrant, takeoverOf, signGrant } from "./requests/grant.js";
 export { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./requests/certificate-owner.js";
 export { isIdentity, type Addressee, portOfUrl, signIdentity, verifyIdentity } from "./requests/identity.js";
 export { leafOf, type SignedRequest, signRequest, verifyRequest } from "./requests/signed-request.js";

@@ -10,7 +10,7 @@ export interface Address {
 
 /** Throws `config-invalid` for an invalid address. IPv6 addresses need brackets: `[::1]:80`. */
 export function parseAddress(text: string): Address {
-  const address = addressIn(text);
+  const address = tryParseAddress(text);
   if (address !== undefined) return address;
   throw new AppError("config-invalid", `${JSON.stringify(text)} is not an address`, {
     hint: "Write it as host:port.",
@@ -18,7 +18,7 @@ export function parseAddress(text: string): Address {
 }
 
 /** Like `parseAddress`, but returns undefined for an invalid address, such as one that a peer sent. */
-export function addressIn(text: string): Address | undefined {
+export function tryParseAddress(text: string): Address | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   const host = match?.[1] ?? match?.[2];

@@ -23,6 +23,6 @@ test("everything is closed in reverse order, and the error of one step is thrown
 
 test("a failed start throws its own error, not one from closing", async () => {
   const { closing, closed } = threeParts();
-  await expect(closing.closeAfter(new Error("the port is in use"))).rejects.toThrow("the port is in use");
+  await expect(closing.closeAllAndRethrow(new Error("the port is in use"))).rejects.toThrow("the port is in use");
   expect(closed).toHaveLength(3);
 });

@@ -23,7 +23,7 @@ export class CleanupStack {
   }
 
   /** Cleans up after a failed start. It rethrows the original error, and ignores any errors from closing. */
-  async closeAfter(reason: unknown): Promise<never> {
+  async closeAllAndRethrow(reason: unknown): Promise<never> {
     await this.closeAll().catch(() => undefined);
     throw reason;
   }

@@ -27,16 +27,16 @@ let cache: { readonly settingsJson: string; readonly context: SecureContext } | 
  * Returns a TLS context that trusts the host's CAs. It is cached, because parsing the files blocks the thread for about
  * 100 ms. As in Go and curl, a trusted intermediate CA is enough without its root.
  */
-export function hostAuthorities(): SecureContext {
+export function hostCaContext(): SecureContext {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const settingsJson = JSON.stringify([bundle, dirs, extra]);
   if (cache?.settingsJson === settingsJson) return cache.context;
-  cache = { settingsJson, context: createSecureContext({ ca: hostCertificates(), allowPartialTrustChain: true }) };
+  cache = { settingsJson, context: createSecureContext({ ca: hostCaCertificates(), allowPartialTrustChain: true }) };
   return cache.context;
 }
 
 /** Returns the host's CAs as PEM, for a client that needs its own TLS context because it presents a certificate. */
-export function hostCertificates(): string[] {
+export function hostCaCertificates(): string[] {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const extraFiles = extra ? [extra] : [];
   const bundleFiles = bundle ? [bundle] : BUNDLES;

@@ -3,7 +3,7 @@
  * files and durable writes. It also lets long-running work share the main thread with requests. No other part of an
  * agent reads a clock or uses real randomness. This package must not know about clusters, rows or apps.
  */
-export { addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
+export { tryParseAddress, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
 export { bootId } from "./boot-id.js";
 export { hostNow, machineNs, monotonicMs, systemNow, useClock } from "./clock.js";
 export {
@@ -32,7 +32,7 @@ export { serveRequests } from "./threads/rpc-server.js";
 export { RpcWorker } from "./threads/rpc-worker.js";
 export { limitHeapGrowth } from "./heap-growth.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
-export { hostAuthorities, hostCertificates } from "./host-authorities.js";
+export { hostCaContext, hostCaCertificates } from "./host-authorities.js";
 export { type HostSettings, hostSettings } from "./host-settings.js";
 export { type Priority, withPriority } from "./journal.js";
 export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { addressIn, isLoopback } from "./address.js";
+import { tryParseAddress, isLoopback } from "./address.js";
 
 /**
  * Only the first addresses are used. A host with containers has dozens of bridges, listed after its real interfaces.
@@ -86,7 +86,7 @@ export class OwnAddresses {
 
   /** Sets `#peerIp` to the first address of a peer that has a route and is not a loopback address. */
   async #searchPeer(): Promise<void> {
-    const hosts = this.#peers().flatMap((peer) => addressIn(peer)?.host ?? []);
+    const hosts = this.#peers().flatMap((peer) => tryParseAddress(peer)?.host ?? []);
     for (const host of hosts.slice(0, PEERS_MAX)) {
       for (const ip of await addressesOfName(host)) {
         if (isLoopback(ip) || (await sourceTowards(ip)) === undefined) continue;

@@ -39,7 +39,7 @@ async function turnsGivenWay(busyTurns: number): Promise<number> {
   };
   setImmediate(other);
   nowMs += 30;
-  await slices.next();
+  await slices.yieldToRequests();
   return done;
 }
 

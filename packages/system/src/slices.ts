@@ -43,7 +43,7 @@ export class Slices {
   }
 
   /** Yields for at most as long as the step since the previous call took. */
-  async next(): Promise<void> {
+  async yieldToRequests(): Promise<void> {
     const workedMs = this.#nowMs() - this.#beganMs;
     await new Promise<void>((resolve) => yieldUntilIdle(workedMs, resolve, this.#nowMs));
     this.#beganMs = this.#nowMs();

@@ -7,5 +7,5 @@ export { createLogger, logEvent, type Logger } from "./log.js";
 export { type CheckpointStats } from "./checkpoint-metrics.js";
 export { AgentMetrics } from "./metrics.js";
 export { type SecurityStatus } from "./security-gauges.js";
-export { RouterMetrics, watchMachines, watchView } from "./router-metrics.js";
+export { RouterMetrics, addMachineGauges, addViewMetrics } from "./router-metrics.js";
 export { logLimits } from "./log-output.js";

@@ -12,7 +12,7 @@ export const LATENCY_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05,
 /** `route` is a pattern such as `GET /v1/apps/:app/watch`, so the label has a fixed set of values. */
 export type OnAnswered = (route: string, status: number, seconds: number) => void;
 
-export function watchRequests(registry: Registry): OnAnswered {
+export function addRequestMetrics(registry: Registry): OnAnswered {
   const requests = new Histogram({
     name: "patina_http_request_seconds",
     help: "Time until the response starts, by route and status, such as 2xx. For a router's placements, see patina_region_ask_seconds.",
@@ -23,7 +23,7 @@ export function watchRequests(registry: Registry): OnAnswered {
   return (route, status, seconds) => requests.observe({ route, status: `${Math.floor(status / 100)}xx` }, seconds);
 }
 
-export function watchDisk(registry: Registry, databasePath: string): void {
+export function addDiskGauges(registry: Registry, databasePath: string): void {
   const addGauge = (name: string, help: string, value: () => Promise<number>): void => {
     new Gauge({
       name,

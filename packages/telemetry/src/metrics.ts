@@ -6,7 +6,7 @@
 import type { AgentEvent, Effect, Input } from "@patina/replication";
 import { Counter, Gauge, Registry } from "prom-client";
 import { addCheckpointMetrics, type CheckpointStats } from "./checkpoint-metrics.js";
-import { addProcessGauges, watchDisk, watchRequests } from "./load-metrics.js";
+import { addProcessGauges, addDiskGauges, addRequestMetrics } from "./load-metrics.js";
 import { addReplicaGauges, type ReplicaSources } from "./replica-gauges.js";
 import { addSecurityGauges, type SecurityStatus } from "./security-gauges.js";
 import { Tally } from "./tally.js";
@@ -22,7 +22,7 @@ export interface MetricsSources extends ReplicaSources {
 export class AgentMetrics {
   readonly registry = new Registry();
   /** Records an HTTP request that the agent has answered. */
-  readonly onAnswered = watchRequests(this.registry);
+  readonly onAnswered = addRequestMetrics(this.registry);
   // A `Tally` is a counter with one label that is cheap enough for frequent events.
   readonly #inputs = new Tally(
     this.registry,
@@ -134,13 +134,13 @@ export class AgentMetrics {
   }
 
   /** Adds the checkpoint metrics. Call it if an object store is configured. */
-  watchCheckpoints(readStats: () => CheckpointStats): void {
+  addCheckpointMetrics(readStats: () => CheckpointStats): void {
     const updateFailures = addCheckpointMetrics(this.registry, readStats);
     this.#beforeScrape.push(updateFailures);
   }
 
-  watchDisk(databasePath: string): void {
-    watchDisk(this.registry, databasePath);
+  addDiskGauges(databasePath: string): void {
+    addDiskGauges(this.registry, databasePath);
   }
 
   onApiRefused(code: string): void {
@@ -148,7 +148,7 @@ export class AgentMetrics {
   }
 
   /** `count` returns the number of clients that `api.access = enforce` would reject. */
-  watchUnfitCallers(count: () => number): void {
+  addUnfitCallersGauge(count: () => number): void {
     new Gauge({
       name: "patina_api_unfit_callers",
       help: "Callers of the HTTP API that api.access = enforce would refuse. GET /v1/callers lists them.",
@@ -164,7 +164,7 @@ export class AgentMetrics {
    * possible warning, and `found` returns the active ones. The first gauge has a 0 or 1 for every warning, and the
    * second has only the active warnings, with their severity.
    */
-  watchFindings(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
+  addFindingGauges(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",
       help: "1 while this agent has a fault, by fault. GET /readyz describes it.",

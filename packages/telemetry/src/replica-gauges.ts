@@ -22,7 +22,7 @@ export interface ReplicaSources {
   readonly database: {
     quarantinedCount(): number;
     readonly isComplete: boolean;
-    readonly owners: { doubtfulCount(): number };
+    readonly owners: { contestedCount(): number };
     /** The versions that this replica has. `size` is the number of their origins. */
     readonly held: { readonly size: number; readonly missingCount: number };
   };
@@ -86,7 +86,7 @@ export function addReplicaGauges(registry: Registry, { upMs, agent, membership, 
     "1 while this agent has every change that its rows depend on. At 0 it takes no checkpoints.",
     () => (database.isComplete ? 1 : 0),
   );
-  addGauge("patina_doubtful_rows", "Rows that two workers claim now.", () => database.owners.doubtfulCount());
+  addGauge("patina_doubtful_rows", "Rows that two workers claim now.", () => database.owners.contestedCount());
   addGauge("patina_origins", "Databases whose changes this agent knows.", () => database.held.size);
   addGauge("patina_uptime_seconds", "Seconds since this agent's start.", () => Math.floor(upMs() / 1000));
   addGauge("patina_gap_versions", "Versions known to be missing.", () => database.held.missingCount);

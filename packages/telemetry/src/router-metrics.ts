@@ -55,7 +55,7 @@ export class RouterMetrics {
   }
 
   /** Adds the gauge that counts regions by the age of their last heartbeat. */
-  watchRegions(count: () => Readonly<Record<"fresh" | "stale" | "expired", number>>): void {
+  addRegionsGauge(count: () => Readonly<Record<"fresh" | "stale" | "expired", number>>): void {
     const help = "Regions that publish, by grade of the last heartbeat: fresh, stale or expired.";
     const registers = [this.#registry];
     new Gauge({
@@ -95,7 +95,7 @@ export interface ViewSources {
 }
 
 /** Adds the metrics for an agent's subscriptions. Call the returned function whenever an app's state arrives. */
-export function watchView(registry: Registry, { followed, watchers }: ViewSources): () => void {
+export function addViewMetrics(registry: Registry, { followed, watchers }: ViewSources): () => void {
   addGauge(
     registry,
     "patina_followed_apps",
@@ -115,7 +115,7 @@ export interface MachineSources {
 }
 
 /** No label names an app, so the number of series does not grow with a region. */
-export function watchMachines(registry: Registry, { machines, failingApps }: MachineSources): void {
+export function addMachineGauges(registry: Registry, { machines, failingApps }: MachineSources): void {
   new Gauge({
     name: "patina_machines",
     help: "The region's machines that are meant to serve, by health: passing, failing or silent. One agent of each region counts them.",

@@ -61,7 +61,7 @@ describe("metrics", () => {
   const database = {
     quarantinedCount: () => 5,
     isComplete: true,
-    owners: { doubtfulCount: () => 4 },
+    owners: { contestedCount: () => 4 },
     get held() {
       return { size: held.size, missingCount: [...held.values()].reduce((sum, { gaps }) => sum + gaps.size, 0) };
     },
@@ -86,7 +86,7 @@ describe("metrics", () => {
 
   test("the duration of a test restore has no sample until one was measured", async () => {
     const measuredSeconds: number[] = [];
-    metrics.watchCheckpoints(() => ({
+    metrics.addCheckpointMetrics(() => ({
       ageSeconds: 1,
       behindSeconds: 0,
       verifiedAgeSeconds: 1,
@@ -209,7 +209,7 @@ test("each event has a log level: routine events are silent, a lost database is 
 test("regions are counted by grade at each scrape", async () => {
   const registry = new Registry();
   const counts = { fresh: 2, stale: 0, expired: 1 };
-  new RouterMetrics(registry, { apps: () => 0, quarantined: () => 0 }).watchRegions(() => counts);
+  new RouterMetrics(registry, { apps: () => 0, quarantined: () => 0 }).addRegionsGauge(() => counts);
   counts.stale = 3;
   const text = await registry.metrics();
   for (const [grade, regions] of Object.entries(counts)) {

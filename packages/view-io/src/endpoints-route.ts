@@ -18,9 +18,9 @@ import {
   type PreparedResponse,
   prepareResponse,
 } from "./endpoints-response.js";
-import { type ListQuery, listQuery } from "./list-question.js";
+import { type ListQuery, parseListQuery } from "./list-question.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
-import { settled } from "./settled.js";
+import { snapshotWhenLoaded } from "./settled.js";
 import { addSharesRoute } from "./shares-route.js";
 
 export interface EndpointsOptions extends ListContext {
@@ -42,7 +42,7 @@ export function addEndpointsRoute(app: Hono, options: EndpointsOptions): DirectR
   addSharesRoute(app, options);
   serve(app, API.getEndpoints, async (c) => {
     const { pathname, search, searchParams } = new URL(c.req.url);
-    const query = listQuery(searchParams);
+    const query = parseListQuery(searchParams);
     const snapshot = await snapshotFor(options, c.req.param("app"), query);
     const prepared = prepareResponse(snapshot, query, options, monotonicMs());
     // Cache only the apps that exist. Otherwise, many lookups of unknown names could push real apps out of the cache.
@@ -57,7 +57,7 @@ export function addEndpointsRoute(app: Hono, options: EndpointsOptions): DirectR
     if (prepared === undefined) return undefined;
     const nowMs = monotonicMs();
     // The text is outdated if the app has changed, or if `?max_age` would now omit other machines than it did.
-    if (!prepared.snapshot.isCurrent(nowMs) || haveOmissionsChanged(prepared, nowMs)) {
+    if (!prepared.snapshot.touchAndCheckServable(nowMs) || haveOmissionsChanged(prepared, nowMs)) {
       byUrl.delete(url);
       return undefined;
     }
@@ -80,7 +80,7 @@ async function snapshotFor(
 ): Promise<AppSnapshot> {
   const wantsOnlyOwnRegion = regions?.every((region) => region === ownRegion) === true;
   if (wantsOnlyOwnRegion) {
-    const local = await settled(view, app, "own");
+    const local = await snapshotWhenLoaded(view, app, "own");
     const hasHealthyMachine = (): boolean => callerList(local, {}, { rules }).regions.some((it) => it.passing > 0);
     const isFound = local.placement.result === "found";
     // A query with tags also needs the other regions if no local machine is healthy. Say that our machine with the tag
@@ -88,7 +88,7 @@ async function snapshotFor(
     // unreachable machine, and send the client to the former primary.
     if (isFound && (tags.length === 0 || hasHealthyMachine())) return local;
   }
-  return settled(view, app, "endpoints"); // Subscribes to the app's endpoints in all regions.
+  return snapshotWhenLoaded(view, app, "endpoints"); // Subscribes to the app's endpoints in all regions.
 }
 
 function toFrameworkResponse({ status, json, headers = [] }: DirectAnswer): Response {

@@ -12,7 +12,7 @@ export const PLACEMENT_STATUS = { found: 200, absent: 404, unknown: 503 } as con
 >;
 
 /** Throws `bad-request` for invalid values, since ignoring a limit would be worse than an error. */
-export function resolveOptions(query: (name: string) => string | undefined): ResolveOptions {
+export function parseResolveOptions(query: (name: string) => string | undefined): ResolveOptions {
   const near = query("near");
   const regions = query("regions")?.split(",");
   const maxAge = query("max_age");

@@ -8,8 +8,8 @@ import { SHARE_TEXTS, WEIGHTS } from "@patina/endpoints";
 import { callerList, machineShares, type Viewpoint } from "@patina/placement";
 import type { View } from "@patina/view";
 import type { Hono } from "hono";
-import { listQuery } from "./list-question.js";
-import { settled } from "./settled.js";
+import { parseListQuery } from "./list-question.js";
+import { snapshotWhenLoaded } from "./settled.js";
 
 const LISTED_MACHINES_MAX = 100;
 const NONE_TAGGED = "none of its healthy machines has this tag";
@@ -19,8 +19,8 @@ export function addSharesRoute(
   { view, rules, ownRegion }: Pick<Viewpoint, "rules" | "ownRegion"> & { readonly view: View },
 ): void {
   serve(app, API.getShares, async (c) => {
-    const { near, tags } = listQuery(new URL(c.req.url).searchParams, ["near", "tag"]);
-    const snapshot = await settled(view, c.req.param("app"), "endpoints");
+    const { near, tags } = parseListQuery(new URL(c.req.url).searchParams, ["near", "tag"]);
+    const snapshot = await snapshotWhenLoaded(view, c.req.param("app"), "endpoints");
     const {
       app: name,
       result,

@@ -10,7 +10,7 @@ import type { Columns } from "./wire/parts.js";
 import { patchOf } from "./wire/patch.js";
 
 /** The data in a snapshot, as `ViewSource.compose` returns it. */
-export interface Composed {
+export interface SnapshotData {
   /**
    * The app's machines by region, nearest first. Ages are as of the snapshot's creation, and are 0 for a region that is
    * sending its changes.
@@ -33,9 +33,9 @@ export interface Composed {
   readonly ageMs: (nowMs: number, regions?: readonly string[], ignoreLateWorkersIn?: readonly string[]) => number;
 }
 
-export class AppSnapshot implements Composed {
-  placement: Composed["placement"];
-  /** If this is true, callers should wait for a complete snapshot with `View.settled`. */
+export class AppSnapshot implements SnapshotData {
+  placement: SnapshotData["placement"];
+  /** If this is true, callers should wait for a complete snapshot with `View.whenLoaded`. */
   readonly isPending: boolean;
   readonly hasPartialMap: boolean;
   readonly expectsNoOtherRegion: boolean | undefined;
@@ -45,11 +45,11 @@ export class AppSnapshot implements Composed {
   /** The app's entry in the view, which knows whether the app has changed. */
   readonly #cacheEntry: SnapshotOwner;
   readonly #rules: EndpointRules;
-  #sourceAgeMs: Composed["ageMs"];
+  #sourceAgeMs: SnapshotData["ageMs"];
   /** The snapshot includes every change up to this time. Undefined until `beginAgeing` is called. */
   #completeUntilMs: number | undefined;
 
-  constructor(composed: Composed, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
+  constructor(composed: SnapshotData, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
     this.#cacheEntry = owner;
     this.#rules = rules;
     this.placement = composed.placement;
@@ -89,7 +89,7 @@ export class AppSnapshot implements Composed {
    * Whether this snapshot may still be served. Unlike `isLatest`, this can stay true for a moment after a large app
    * changes, because a large app is slow to format again. The call counts as a request, so the app stays subscribed.
    */
-  isCurrent(nowMs: number): boolean {
+  touchAndCheckServable(nowMs: number): boolean {
     return this.#cacheEntry.mayServe(this, nowMs);
   }
 
@@ -101,8 +101,8 @@ export class AppSnapshot implements Composed {
     this.#completeUntilMs = nowMs - connectionDelayMs;
   }
 
-  /** Asks the cache entry to `renew` this snapshot if the app has changed, and then returns `isLatest`. */
-  recheck(nowMs: number): boolean {
+  /** Asks the cache entry to `renewIfEquivalent` this snapshot if the app has changed, and then returns `isLatest`. */
+  renewAndCheckLatest(nowMs: number): boolean {
     this.#cacheEntry.tryToRenew(this);
     return this.isLatest(nowMs);
   }
@@ -111,7 +111,7 @@ export class AppSnapshot implements Composed {
    * Replaces this snapshot's data with `later` if callers would see no difference, for example because only an unused
    * column has changed. Responses that were formatted from this snapshot then stay valid. Returns true on success.
    */
-  renew(later: Composed, neededColumns: Columns): boolean {
+  renewIfEquivalent(later: SnapshotData, neededColumns: Columns): boolean {
     if (statusFingerprint(this) !== statusFingerprint(later)) return false;
     const differsInColumns = patchOf(this.placement, later.placement, neededColumns) !== undefined;
     if (differsInColumns) return false;
@@ -122,7 +122,7 @@ export class AppSnapshot implements Composed {
   }
 
   /** Keeps the app subscribed, for a caller that serves requests from its own cache. */
-  noteAsked(nowMs: number): void {
+  keepSubscribed(nowMs: number): void {
     this.#cacheEntry.askedMs = nowMs;
   }
 
@@ -136,7 +136,7 @@ export class AppSnapshot implements Composed {
 }
 
 /** Encodes the status fields for comparison. The expiry becomes a string, because JSON cannot express Infinity. */
-function statusFingerprint(composed: Composed): string {
+function statusFingerprint(composed: SnapshotData): string {
   const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = composed;
   const { complete, result } = composed.placement;
   return JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
@@ -146,7 +146,7 @@ function statusFingerprint(composed: Composed): string {
 export interface SnapshotOwner {
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean;
-  /** If the app's last change may be irrelevant to callers, reads the app again and passes it to `snapshot.renew`. */
+  /** If the app's last change may be irrelevant to callers, reads the app again and passes it to `snapshot.renewIfEquivalent`. */
   tryToRenew(snapshot: AppSnapshot): void;
   /** The current snapshot, or undefined if the app has changed since it was built. */
   readonly snapshot: AppSnapshot | undefined;
@@ -167,18 +167,18 @@ export type AppChangeKind = "content" | "age";
  * - `endpoints`: the endpoints in all regions, which need only some columns.
  * - `rows`: every column.
  */
-export type Need = "own" | "endpoints" | "rows";
+export type DetailLevel = "own" | "endpoints" | "rows";
 
 /** Where a view gets its apps. A router reads them from the regions, and a worker from its own replica and a router. */
 export interface ViewSource {
   /** Subscribes to as much of the app as `need` says, or unsubscribes if it is undefined. Call it before `compose`. */
-  want(app: string, need: Need | undefined): void;
+  setSubscription(app: string, need: DetailLevel | undefined): void;
   /** Returns the data for a new snapshot. */
-  compose(app: string, need: Need): Composed;
+  compose(app: string, need: DetailLevel): SnapshotData;
   /** Whether some region is known to have the app. It has to be cheap. */
   isKnown(app: string): boolean;
   /** Whether the app's sender is unreachable, so that the cached machines could not be fetched again if dropped. */
-  isLastKnown(app: string): boolean;
+  isIrreplaceable(app: string): boolean;
   /** The number of machines in all subscribed apps. */
   readonly machines: number;
   /** Each region's location. The map stays the same object until a region is added or removed. */

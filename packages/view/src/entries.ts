@@ -1,6 +1,6 @@
 /**
  * Stores the entries of the view, an agent's in-memory cache of apps, and keeps that cache within its limits. An app
- * has one entry for each level of detail (`Need`) at which it is requested. Adding or dropping an entry tells the
+ * has one entry for each level of detail (`DetailLevel`) at which it is requested. Adding or dropping an entry tells the
  * source how much of the app to subscribe to.
  *
  * An entry is dropped when it has been idle for too long, or when the view is full and it is among the least recently
@@ -11,7 +11,7 @@ import { AppError, appNameProblem } from "@patina/base";
 import type { Cancel, Clock } from "./clock.js";
 import type { ViewConfig } from "./config.js";
 import { Entry } from "./entry.js";
-import type { AppChangeKind, Need, AppSnapshot, ViewSource } from "./app-snapshot.js";
+import type { AppChangeKind, DetailLevel, AppSnapshot, ViewSource } from "./app-snapshot.js";
 
 export interface ViewOptions {
   readonly clock: Clock;
@@ -20,7 +20,7 @@ export interface ViewOptions {
 }
 
 /** The levels of detail, highest first: whole rows, the endpoints in all regions, and those in this region only. */
-const NEEDS: readonly Need[] = ["rows", "endpoints", "own"];
+const NEEDS: readonly DetailLevel[] = ["rows", "endpoints", "own"];
 const SWEEP_EVERY_MS = 1000;
 /** Only one in this many sweeps checks all apps for idleness. */
 const IDLE_EVERY_SWEEPS = 10;
@@ -29,7 +29,7 @@ const DROPPED_SHARE = 1 / 8;
 
 export class Entries {
   readonly #options: ViewOptions;
-  readonly #entries: Readonly<Record<Need, Map<string, Entry>>> = {
+  readonly #entries: Readonly<Record<DetailLevel, Map<string, Entry>>> = {
     own: new Map(),
     endpoints: new Map(),
     rows: new Map(),
@@ -56,19 +56,19 @@ export class Entries {
   }
 
   /** The highest need for which the app has an entry, or undefined if it is not subscribed. */
-  highestNeed(app: string): Need | undefined {
+  highestNeed(app: string): DetailLevel | undefined {
     return NEEDS.find((need) => this.#entries[need].has(app));
   }
 
   /** Returns the app's entry for this need. If there is none, it creates the entry and subscribes to the app. */
-  getOrAdd(app: string, need: Need): Entry {
+  getOrAdd(app: string, need: DetailLevel): Entry {
     const existing = this.#entries[need].get(app);
     if (existing !== undefined) return existing;
     const { clock, source } = this.#options;
     if (this.highestNeed(app) === undefined) this.#admitNewApp(app);
     const entry = new Entry(app, need, clock.monotonicMs(), this.#refresh);
     this.#entries[need].set(app, entry);
-    source.want(app, this.highestNeed(app));
+    source.setSubscription(app, this.highestNeed(app));
     this.#updateTrackingSets(entry, source.isKnown(app));
     this.#cancelSweep ??= clock.after(SWEEP_EVERY_MS, () => this.#sweep());
     return entry;
@@ -165,7 +165,7 @@ export class Entries {
       if (entry.listeners !== undefined) continue;
       const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);
       // An idle app stays if its machines could not be fetched again, because their sender is unreachable.
-      if (isIdle && !source.isLastKnown(entry.app)) this.#drop(entry);
+      if (isIdle && !source.isIrreplaceable(entry.app)) this.#drop(entry);
     }
   }
 
@@ -183,7 +183,7 @@ export class Entries {
     this.#unknown.delete(entry);
     const remainingNeed = this.highestNeed(app);
     if (remainingNeed === undefined) this.#appCount--;
-    this.#options.source.want(app, remainingNeed);
+    this.#options.source.setSubscription(app, remainingNeed);
   }
 
   *#allEntries(): Iterable<Entry> {

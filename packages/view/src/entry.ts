@@ -10,9 +10,9 @@
 import { callerList } from "@patina/placement";
 import {
   type AppChangeKind,
-  type Composed,
+  type SnapshotData,
   type SnapshotOwner,
-  type Need,
+  type DetailLevel,
   AppSnapshot,
   type ViewSource,
 } from "./app-snapshot.js";
@@ -25,7 +25,7 @@ const RENEWED_MACHINES_MIN = 32;
 export class Entry implements SnapshotOwner {
   readonly app: string;
   /** Whether callers want only endpoints, or whole `rows`. An app has one entry for each need. */
-  readonly need: Need;
+  readonly need: DetailLevel;
   /** When a client last requested the app. */
   askedMs: number;
   /** The callbacks of clients that watch the app. The view never drops an entry that has listeners. */
@@ -46,7 +46,7 @@ export class Entry implements SnapshotOwner {
   readonly #composeAgain: (entry: Entry) => void;
 
   /** `refresh` must call `entry.compose`. It is a callback because the entry does not hold the data source. */
-  constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
+  constructor(app: string, need: DetailLevel, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;
     this.askedMs = nowMs;
@@ -57,8 +57,8 @@ export class Entry implements SnapshotOwner {
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    // Otherwise it must be current and unexpired. `recheck` first gives it a chance of renewal, through `tryToRenew`.
-    return snapshot.recheck(nowMs);
+    // Otherwise it must be current and unexpired. `renewAndCheckLatest` first gives it a chance of renewal, through `tryToRenew`.
+    return snapshot.renewAndCheckLatest(nowMs);
   }
 
   /** If this snapshot is awaiting renewal, runs `compose`, which either renews or replaces the snapshot. */
@@ -101,8 +101,8 @@ export class Entry implements SnapshotOwner {
     this.#awaitingRenewal = undefined;
     if (!latest.isPending) this.#wasEverReady = true;
 
-    // `renew` succeeds if the old and the latest data agree in all the columns that endpoints use.
-    if (renewable?.renew(latest, source.columns) === true) this.snapshot = renewable;
+    // `renewIfEquivalent` succeeds if the old and the latest data agree in all the columns that endpoints use.
+    if (renewable?.renewIfEquivalent(latest, source.columns) === true) this.snapshot = renewable;
     else this.snapshot = new AppSnapshot(latest, this, source.rules, nowMs);
     return this.snapshot;
   }
@@ -111,7 +111,7 @@ export class Entry implements SnapshotOwner {
    * Clears `isPending` if the app was ready before, and still has endpoints. When an app spreads from iad to fra,
    * clients thus keep getting iad's endpoints, instead of waiting for fra's data.
    */
-  #withoutNeedlessWait(composed: Composed, source: ViewSource): Composed {
+  #withoutNeedlessWait(composed: SnapshotData, source: ViewSource): SnapshotData {
     if (!composed.isPending || !this.#wasEverReady) return composed;
     const { endpoints = [] } = callerList(composed, {}, { rules: source.rules });
     return endpoints.length > 0 ? { ...composed, isPending: false } : composed;

@@ -3,18 +3,18 @@ import { must, Rng } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import type { InstanceRow } from "@patina/placement";
 import { expect, test } from "vitest";
-import type { Need } from "./app-snapshot.js";
+import type { DetailLevel } from "./app-snapshot.js";
 import { machinesOf, SmallFleet } from "./testing/small-fleet.js";
 import type { View } from "./view.js";
 
 const APPS = ["a", "b", "__proto__"];
 const PROCESSES = ["syd-1", "syd-2", "syd-3", "router-1", "router-2"];
-const NEEDS: readonly Need[] = ["endpoints", "rows"];
+const NEEDS: readonly DetailLevel[] = ["endpoints", "rows"];
 /** Around the limits for patches and for pieces. */
 const SIZES = [0, 1, 2, 3, 32, 33, 200, 600];
 const STEPS = 80;
 
-const textOf = (rows: readonly InstanceRow[], need: Need): string =>
+const textOf = (rows: readonly InstanceRow[], need: DetailLevel): string =>
   JSON.stringify(need === "rows" ? rows : rows.map(({ id, address, state, tags }) => [id, address, state, tags]));
 
 /** One transaction. */
@@ -43,9 +43,9 @@ async function play(seed: number): Promise<void> {
     served.line = { delayMs: rng.below(100), charsPerMs: 100 + rng.below(2000) };
   const states = new Map(APPS.map((app): [string, (readonly InstanceRow[])[]] => [app, [[]]]));
   const known = new Set(APPS.flatMap((app) => NEEDS.map((need) => `${app} ${textOf([], need)}`)));
-  const asked = new Map<string, readonly [View, string, Need]>();
-  const listOf = (view: View, app: string, need: Need): string | undefined => {
-    const [region] = view.peek(app, need).placement.regions;
+  const asked = new Map<string, readonly [View, string, DetailLevel]>();
+  const listOf = (view: View, app: string, need: DetailLevel): string | undefined => {
+    const [region] = view.subscribeAndRead(app, need).placement.regions;
     return region?.shortened === true ? undefined : `${app} ${textOf(region?.instances ?? [], need)}`;
   };
   for (let step = 0; step < STEPS; step++) {
@@ -59,7 +59,7 @@ async function play(seed: number): Promise<void> {
     } else if (draw < 7) asked.set(`${at} ${app} ${need}`, [must(views[at], "a view"), app, need]);
     else if (draw < 9)
       fleet.set(rng.pick(["running", "running", "frozen", "down"] as const) ?? "running", rng.pick(PROCESSES) ?? "");
-    else routers[at % 2]?.links.to("syd").followAll(need === "rows");
+    else routers[at % 2]?.links.getOrOpen("syd").setSubscribedToAll(need === "rows");
     for (let looks = rng.below(4); looks > 0; looks--) {
       await fleet.clock.run(rng.pick([1, 30, 500]) ?? 0);
       for (const [name, question] of asked) {

@@ -27,7 +27,7 @@ beforeEach(() => {
 
 const nowMs = (): number => fleet.clock.monotonicMs();
 const sentBy = (name: string): string[] => must(fleet.served.get(name), "a process").sent;
-const countOf = (app: string): number | undefined => worker.peek(app, "endpoints").endpoints()?.length;
+const countOf = (app: string): number | undefined => worker.subscribeAndRead(app, "endpoints").endpoints()?.length;
 const changed = (rows: readonly InstanceRow[], at: number, more: InstanceRow) =>
   rows.with(at, { ...rows[at], ...more });
 
@@ -56,7 +56,7 @@ describe.each([100, 10_000])("in an app of %i machines", (count) => {
   test("one changed address sends less than 1 kB on each link", async () => {
     const cost = await costOf(() => fleet.put("syd", "large", changed(rows, 57, { address: "10.9.9.9:80" })));
     expect(cost.map((chars) => chars > 0 && chars < 1000)).toEqual([true, true]);
-    expect(worker.peek("large", "endpoints").endpoints()).toContainEqual(
+    expect(worker.subscribeAndRead("large", "endpoints").endpoints()).toContainEqual(
       expect.objectContaining({ id: "machine-57", host: "10.9.9.9" }),
     );
   });
@@ -71,9 +71,9 @@ describe.each([100, 10_000])("in an app of %i machines", (count) => {
 
   test("a reader of rows outdates no list of endpoints, and the links return to short records after it", async () => {
     await fleet.seen(worker, "large", "rows");
-    const seen = worker.peek("large", "endpoints");
+    const seen = worker.subscribeAndRead("large", "endpoints");
     await costOf(() => fleet.put("syd", "large", changed(rows, 57, { meta: "new" })));
-    expect(seen.isCurrent(nowMs())).toBe(true);
+    expect(seen.touchAndCheckServable(nowMs())).toBe(true);
     worker.watch("large", () => undefined, "endpoints");
     for (let times = 0; times < 2; times++) {
       fleet.clock.skip(1_000_000);
@@ -99,15 +99,16 @@ describe("far away", () => {
     for (const endMs = nowMs() + 60_000; !isDone() && nowMs() < endMs;) {
       const [id, beganMs] = [`s-${++steps}`, nowMs()];
       fleet.place("syd", "small", id);
-      while (idsOf(worker.peek("small", "endpoints"))?.[0] !== id && nowMs() < endMs) await fleet.clock.run(20);
-      worstMs = Math.max(worstMs, nowMs() - beganMs, worker.peek("small", "endpoints").ageMs(nowMs()));
+      while (idsOf(worker.subscribeAndRead("small", "endpoints"))?.[0] !== id && nowMs() < endMs)
+        await fleet.clock.run(20);
+      worstMs = Math.max(worstMs, nowMs() - beganMs, worker.subscribeAndRead("small", "endpoints").ageMs(nowMs()));
     }
     expect(isDone()).toBe(true);
     return worstMs;
   }
 
   const hasRows = (meta: string) => (): boolean =>
-    worker.peek("large").placement.regions[0]?.instances.at(-1)?.["meta"] === meta.repeat(500);
+    worker.subscribeAndRead("large").placement.regions[0]?.instances.at(-1)?.["meta"] === meta.repeat(500);
 
   test("a small app's changes pass the pieces of a large one, and the link keeps its agent", async () => {
     expect(await bystanderUntil(hasRows("x"))).toBeLessThan(2000);
@@ -121,10 +122,10 @@ describe("far away", () => {
     fleet.put("syd", "large", machinesOf(10_000, { meta: "y".repeat(500) }));
     const changedMs = nowMs();
     for (await fleet.clock.run(100); !hasRows("y")(); await fleet.clock.run(100))
-      expect(worker.peek("large").ageMs(nowMs())).toBeGreaterThanOrEqual(nowMs() - changedMs);
+      expect(worker.subscribeAndRead("large").ageMs(nowMs())).toBeGreaterThanOrEqual(nowMs() - changedMs);
     expect(nowMs() - changedMs).toBeGreaterThan(4000);
     await fleet.clock.run(3000);
-    expect(worker.peek("large").ageMs(nowMs())).toBeLessThan(1500);
+    expect(worker.subscribeAndRead("large").ageMs(nowMs())).toBeLessThan(1500);
   });
 
   test("a catalog has a small app and its changes, while large ones load and load again", async () => {
@@ -163,7 +164,7 @@ describe("far away", () => {
     fleet.put("syd", "large", changed(machinesOf(10_000, { meta: "x".repeat(500) }), 0, { address: "10.9.9.9:80" }));
     await fleet.clock.run(1000);
     expect(sentBy("syd-2").some((line) => line.includes('"end"'))).toBe(false);
-    expect(worker.peek("large", "endpoints").endpoints()?.[0]).toMatchObject({ host: "10.9.9.9" });
+    expect(worker.subscribeAndRead("large", "endpoints").endpoints()?.[0]).toMatchObject({ host: "10.9.9.9" });
     await fleet.clock.run(20_000);
     expect((await costOf(() => fleet.place("syd", "small", "last")))[0]).toBe(0);
   });
@@ -178,7 +179,7 @@ test("callers that poll a large, changing app share one state for a moment, whic
     await fleet.clock.run(10);
     const seen = worker.poll("large", "own");
     const missed = n - Number(String(seen.placement.regions[0]?.instances[0]?.["address"]).split(/[.:]/)[3]);
-    expect([seen.isCurrent(nowMs()), seen.ageMs(nowMs())]).toEqual([true, missed * 10]);
+    expect([seen.touchAndCheckServable(nowMs()), seen.ageMs(nowMs())]).toEqual([true, missed * 10]);
     states.add(seen);
   }
   expect(states.size).toBe(4);
@@ -220,5 +221,9 @@ test("a question about the own region follows nothing far", async () => {
   expect(idsOf(await fleet.seen(worker, "large", "own"))).toEqual(["here"]);
   fleet.place("fra", "large", "new");
   await fleet.clock.run(2000);
-  expect([idsOf(worker.peek("large", "own")), router.view.size, sentBy("router-1")]).toEqual([["new"], 0, []]);
+  expect([idsOf(worker.subscribeAndRead("large", "own")), router.view.size, sentBy("router-1")]).toEqual([
+    ["new"],
+    0,
+    [],
+  ]);
 });

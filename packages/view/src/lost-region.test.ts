@@ -43,7 +43,7 @@ const listOf = ({ placement }: Pick<AppSnapshot, "placement">) =>
 
 async function after(seconds: number, app = "web"): Promise<string[] | undefined> {
   await fleet.clock.run(seconds * 1000);
-  return listOf(worker.peek(app));
+  return listOf(worker.subscribeAndRead(app));
 }
 
 test.each(["frozen", "down"] as const)(
@@ -51,7 +51,7 @@ test.each(["frozen", "down"] as const)(
   async (state) => {
     iad.state = state;
     expect([await after(9), await after(2)]).toEqual([LIVE, LOST]);
-    expect(listOf(router.view.peek("web"))).toEqual(LOST);
+    expect(listOf(router.view.subscribeAndRead("web"))).toEqual(LOST);
     expect(listOf({ placement: await fleet.resolve(router, "web", { near: "iad" }) })).toEqual(LOST);
     expect(await after(0, "alone")).toEqual(["a passing"]);
     iad.state = "running";
@@ -136,7 +136,7 @@ test("an agent that hears less than half of its region does not keep it first", 
 test("a minority that routers witness is not lost, and looks returning to earlier releases", async () => {
   Object.assign(iad, { isCutOff: true, isWitnessed: true });
   expect(await after(30)).toEqual(LIVE);
-  expect(worker.peek("web").placement.regions[0]).toMatchObject({
+  expect(worker.subscribeAndRead("web").placement.regions[0]).toMatchObject({
     region: "iad",
     contact: "returning",
     minority: true,

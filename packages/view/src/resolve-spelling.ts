@@ -3,19 +3,19 @@
  * For `Web`, it prefers the app `Web`, then `web`, and then any other spelling, such as `WEB`.
  */
 import { appNamed as chooseSpelling } from "@patina/placement";
-import type { AppSnapshot, Need } from "./app-snapshot.js";
+import type { AppSnapshot, DetailLevel } from "./app-snapshot.js";
 
 interface AppCache {
   /** Returns what is known of the app now, and subscribes to it. `need` says how much detail is wanted. */
-  peek(app: string, need: Need): AppSnapshot;
-  isFollowed(app: string): boolean;
+  subscribeAndRead(app: string, need: DetailLevel): AppSnapshot;
+  isSubscribed(app: string): boolean;
 }
 
 /** Returns undefined if the caller has to wait for a region's response. */
-export function resolveSpelling(cache: AppCache, name: string, need: Need): string | undefined {
+export function resolveSpelling(cache: AppCache, name: string, need: DetailLevel): string | undefined {
   // To resolve `Web`, look up `web`. Its snapshot lists the apps with other spellings in `names.others`.
   const lower = name.toLowerCase();
-  const { placement, names, isPending } = cache.peek(lower, need);
+  const { placement, names, isPending } = cache.subscribeAndRead(lower, need);
 
   // If that lookup is inconclusive, as when no router is reachable, `Web` itself may still be in the cache.
   const isInconclusive = placement.result === "unknown";
@@ -30,6 +30,6 @@ export function resolveSpelling(cache: AppCache, name: string, need: Need): stri
   return chooseSpelling(name, hasLowerCaseApp, names);
 }
 
-function isCachedAndFound(cache: AppCache, app: string, need: Need): boolean {
-  return cache.isFollowed(app) && cache.peek(app, need).placement.regions.length > 0;
+function isCachedAndFound(cache: AppCache, app: string, need: DetailLevel): boolean {
+  return cache.isSubscribed(app) && cache.subscribeAndRead(app, need).placement.regions.length > 0;
 }

@@ -16,7 +16,7 @@ test("unknown names of many workers leave room for apps, and for the few names o
   const router = fleet.addRouter({ appsMax: 2000 });
   for (let flooder = 0; flooder < 5; flooder++) {
     const view = fleet.addWorker("fra");
-    for (let n = 0; n < 1000; n++) view.peek(`nobody-${flooder}-${n}`);
+    for (let n = 0; n < 1000; n++) view.subscribeAndRead(`nobody-${flooder}-${n}`);
   }
   await fleet.clock.run(3000);
   const worker = fleet.addWorker("fra");
@@ -30,7 +30,7 @@ test("one worker's apps leave room for those of another", async () => {
   const greedy = fleet.addWorker("fra");
   for (let n = 0; n < 400; n++) {
     fleet.place("iad", `app-${n}`, "a");
-    greedy.peek(`app-${n}`);
+    greedy.subscribeAndRead(`app-${n}`);
   }
   await fleet.clock.run(3000);
   expect(idsOf(await fleet.seen(fleet.addWorker("fra"), "web"))).toEqual(["a"]);
@@ -44,7 +44,7 @@ test("a worker asks again for an app that a full router has refused", async () =
   await fleet.clock.run(60_000);
   for (const stop of stops) stop();
   await fleet.clock.run(17_000);
-  expect(idsOf(worker.peek("web"))).toEqual(["a"]);
+  expect(idsOf(worker.subscribeAndRead("web"))).toEqual(["a"]);
 });
 
 test("an app whose region had no address is followed once it has one", async () => {
@@ -55,5 +55,5 @@ test("an app whose region had no address is followed once it has one", async () 
   expect(idsOf(await fleet.seen(worker, "web"))).toBeUndefined();
   fleet.regions.set("iad", { ...state, heartbeatMs: fleet.clock.now().wallMs });
   await fleet.clock.run(3000);
-  expect(idsOf(worker.peek("web"))).toEqual(["a"]);
+  expect(idsOf(worker.subscribeAndRead("web"))).toEqual(["a"]);
 });

@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 
 const ageOf = (view: View, app: string, region?: string): number =>
-  view.peek(app).ageMs(fleet.clock.monotonicMs(), region === undefined ? undefined : [region]);
+  view.subscribeAndRead(app).ageMs(fleet.clock.monotonicMs(), region === undefined ? undefined : [region]);
 
 function makeStale(...agents: readonly RegionAgent[]): void {
   for (const agent of agents) agent.staleSinceMs = fleet.clock.monotonicMs();
@@ -34,12 +34,12 @@ test("a stale region keeps its machines and its rank for any time, with their ag
   makeStale(...iad);
   await fleet.clock.run(900_000);
   for (const view of [router.view, worker]) {
-    const { complete, regions } = view.peek("web").placement;
+    const { complete, regions } = view.subscribeAndRead("web").placement;
     expect([complete, regions.flatMap(({ instances }) => instances).length]).toEqual([false, 2]);
     expect(regions.filter(({ contact }) => contact !== undefined)).toEqual([]);
     expect(ageOf(view, "web", "iad")).toBeGreaterThanOrEqual(900_000);
     expect(Math.max(ageOf(view, "web", "syd"), ageOf(view, "other"))).toBeLessThan(1000);
-    expect(view.peek("nowhere").placement.result).toBe("unknown");
+    expect(view.subscribeAndRead("nowhere").placement.result).toBe("unknown");
   }
   const live = await fleet.resolve(router, "web", { requireLive: true });
   expect([live.complete, live.regions.map(({ region }) => region)]).toEqual([false, ["syd"]]);
@@ -47,14 +47,17 @@ test("a stale region keeps its machines and its rank for any time, with their ag
 
   for (const agent of iad) agent.staleSinceMs = undefined;
   await fleet.clock.run(2000);
-  expect([worker.peek("web").placement.complete, worker.peek("nowhere").placement.result]).toEqual([true, "absent"]);
+  expect([
+    worker.subscribeAndRead("web").placement.complete,
+    worker.subscribeAndRead("nowhere").placement.result,
+  ]).toEqual([true, "absent"]);
   expect(ageOf(worker, "web")).toBeLessThan(1000);
 });
 
 test("a router leaves a stale agent for a current one", async () => {
   makeStale(must(iad[0], "an agent"));
   await fleet.clock.run(3000);
-  expect(worker.peek("web").placement.complete).toBe(true);
+  expect(worker.subscribeAndRead("web").placement.complete).toBe(true);
   expect(ageOf(worker, "web")).toBeLessThan(1000);
 });
 
@@ -91,7 +94,7 @@ test("a router stays with a current agent while the index names only a stale one
   makeStale(must(iad[1], "an agent"));
   Object.assign(must(fleet.regions.get("iad"), "a region"), { apis: ["iad-2"] });
   await fleet.clock.run(5000);
-  expect(worker.peek("web").placement.complete).toBe(true);
+  expect(worker.subscribeAndRead("web").placement.complete).toBe(true);
 });
 
 describe.each(["down", "frozen"] as const)("when the agent that a router reads from is %s", (state) => {

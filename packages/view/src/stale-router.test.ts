@@ -57,7 +57,7 @@ test("it finds a further region of a running app once a heartbeat is overdue", a
   cutIndex("fra");
   fleet.place("fra", "web", "new");
   await fleet.clock.run(8000);
-  expect(router.view.peek("web").placement.complete).toBe(false);
+  expect(router.view.subscribeAndRead("web").placement.complete).toBe(false);
   await fleet.clock.run(100);
   expect(await answer()).toEqual(["new,old", true]);
 });
@@ -110,6 +110,6 @@ test("a worker's list ages while its router waits for a region in doubt", async 
   fleet.set("frozen", "fra-1");
   fleet.put("iad", "web", STOPPED);
   await fleet.clock.run(1200);
-  expect(idsOf(worker.peek("web"))).toEqual(["old"]);
-  expect(worker.peek("web").ageMs(fleet.clock.monotonicMs())).toBeGreaterThanOrEqual(1190);
+  expect(idsOf(worker.subscribeAndRead("web"))).toEqual(["old"]);
+  expect(worker.subscribeAndRead("web").ageMs(fleet.clock.monotonicMs())).toBeGreaterThanOrEqual(1190);
 });

@@ -7,7 +7,7 @@ import { defaultViewConfig } from "./config.js";
 import { idsOf, type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
 import type { View } from "./view.js";
 import type { RegionPart } from "./wire/messages.js";
-import { amended } from "./worker/amend.js";
+import { withLocalCorrections } from "./worker/amend.js";
 
 const { borrowAfterMs, borrowedKeepMs } = defaultViewConfig;
 const BORROWED_MS = borrowAfterMs + 1500;
@@ -26,8 +26,8 @@ const row = (id: string, on = "other", state = "started"): InstanceRow => ({
 const partOf = (machines: readonly InstanceRow[], more: Partial<RegionPart> = {}): RegionPart => {
   return { generation: 1, class: "serving", machines, hosts: { worker: {} }, ...more };
 };
-const listed = (app = "web"): string | undefined => idsOf(worker.peek(app, "own"))?.join();
-const ageMs = (): number => worker.peek("web", "own").ageMs(fleet.clock.monotonicMs());
+const listed = (app = "web"): string | undefined => idsOf(worker.subscribeAndRead(app, "own"))?.join();
+const ageMs = (): number => worker.subscribeAndRead("web", "own").ageMs(fleet.clock.monotonicMs());
 const relayed = (): string[] =>
   must(fleet.served.get("router-1"), "a router").sent.filter((it) => it.includes('"app"'));
 
@@ -60,11 +60,11 @@ beforeEach(async () => {
 test("it lists the region's machines as complete and young, follows their changes, and returns to its own copy", async () => {
   setStale(true);
   await fleet.clock.run(BORROWED_MS);
-  expect([listed(), worker.peek("web", "own").placement.complete]).toEqual(["new", true]);
+  expect([listed(), worker.subscribeAndRead("web", "own").placement.complete]).toEqual(["new", true]);
   expect(ageMs()).toBeLessThan(1000);
   fleet.put("iad", "web", []);
   await fleet.clock.run(100);
-  expect(worker.peek("web", "own").placement.result).toBe("absent");
+  expect(worker.subscribeAndRead("web", "own").placement.result).toBe("absent");
   setStale(false);
   expect([listed(), ageMs()]).toEqual(["old", 0]);
   await fleet.clock.run(100);
@@ -80,7 +80,7 @@ test("a first question waits for the router, also for an app that the index lack
   const routes = fleet.fib.lookup("api");
   fleet.place("iad", "api", "near");
   fleet.fib.set("api", routes);
-  expect([worker.peek("api", "own").isPending, listed("api")]).toEqual([true, undefined]);
+  expect([worker.subscribeAndRead("api", "own").isPending, listed("api")]).toEqual([true, undefined]);
   expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["near", "far"]);
   expect(listed("api")).toBe("near");
 });
@@ -107,7 +107,7 @@ test.each(["down", "frozen", "stale"] as const)(
     if (how === "stale") for (const agent of iad) agent.staleSinceMs = fleet.clock.monotonicMs();
     else fleet.set(how, "router-1");
     await fleet.clock.run(10_000);
-    expect([listed(), worker.peek("web", "own").placement.complete]).toEqual(["new", false]);
+    expect([listed(), worker.subscribeAndRead("web", "own").placement.complete]).toEqual(["new", false]);
     expect(ageMs()).toBeGreaterThanOrEqual(10_000);
     await fleet.clock.run(borrowedKeepMs);
     expect(listed()).toBe("old");
@@ -121,7 +121,7 @@ test("a worker on a full disk keeps the borrowed list for as long as no router a
   await fleet.clock.run(60_000);
   fleet.set("down", "router-1");
   await fleet.clock.run(10 * borrowedKeepMs);
-  expect([listed(), worker.peek("web", "own").placement.complete]).toEqual(["new", false]);
+  expect([listed(), worker.subscribeAndRead("web", "own").placement.complete]).toEqual(["new", false]);
   expect(ageMs()).toBeGreaterThanOrEqual(10 * borrowedKeepMs);
 });
 
@@ -137,7 +137,7 @@ test("a removal hides what it has written behind a cut, although no row of the r
   setStale(true);
   await fleet.seen(worker, "mine", "own");
   await fleet.clock.run(BORROWED_MS);
-  expect([listed("mine"), worker.peek("mine", "own").placement.complete]).toEqual(["own", false]);
+  expect([listed("mine"), worker.subscribeAndRead("mine", "own").placement.complete]).toEqual(["own", false]);
   for (const agent of iad) agent.excluded = ["self"];
   await fleet.clock.run(2000);
   expect(listed("mine")).toBe("");
@@ -170,7 +170,10 @@ test.each<[string, RegionPart, readonly InstanceRow[], string, string]>([
   ["hides what it has deleted", partOf([row("a", "self"), row("b")], SILENT), [], "a", "b"],
 ])("a worker behind a cut %s", (_, told, own, written, expected) => {
   const knowledge = { worker: "self", rules: defaultEndpointRules, own: partOf(own) };
-  const { machines: instances, ...part } = amended(told, { ...knowledge, hasWritten: (id) => id === written });
+  const { machines: instances, ...part } = withLocalCorrections(told, {
+    ...knowledge,
+    hasWritten: (id) => id === written,
+  });
   const regions = [
     { ...part, class: undefined, region: "iad", grade: "live", ageMs: 0, source: "region", instances } as const,
   ];

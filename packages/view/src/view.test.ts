@@ -21,12 +21,12 @@ test("a worker lists its own region first, from its own rows at once, and the ot
   const sent = fleet.served.get("router-1")?.sent ?? [];
   sent.length = 0;
   fleet.place("iad", "web", "j");
-  expect(idsOf(worker.peek("web"))).toEqual(["j", "f"]);
+  expect(idsOf(worker.subscribeAndRead("web"))).toEqual(["j", "f"]);
   await fleet.clock.run(1000);
   expect(sent.filter((line) => line.startsWith('{"app"'))).toEqual([]);
   fleet.place("fra", "nobody", "n");
   await fleet.clock.run(30);
-  expect(idsOf(worker.peek("nobody"))).toEqual(["n"]);
+  expect(idsOf(worker.subscribeAndRead("nobody"))).toEqual(["n"]);
 });
 
 test.each(["down", "frozen"] as const)(
@@ -49,7 +49,10 @@ test.each(["down", "frozen"] as const)(
     for (const app of ["nobody", "never-asked"])
       expect((await fleet.seen(worker, app)).placement.result).toBe("unknown");
     fleet.clock.skip(23 * HOUR_MS);
-    expect([worker.peek("far").placement.result, idsOf(worker.peek("web"))]).toEqual(["unknown", ["j"]]);
+    expect([worker.subscribeAndRead("far").placement.result, idsOf(worker.subscribeAndRead("web"))]).toEqual([
+      "unknown",
+      ["j"],
+    ]);
     fleet.set("running", "router-1");
     await fleet.clock.run(5000);
     expect(listed(await fleet.seen(worker, "far"))).toMatchObject({
@@ -67,7 +70,7 @@ test("a worker leaves a frozen router within two seconds", async () => {
   fleet.set("frozen", "router-1");
   fleet.place("fra", "far", "y");
   await fleet.clock.run(1800);
-  expect(idsOf(worker.peek("far"))).toEqual(["y"]);
+  expect(idsOf(worker.subscribeAndRead("far"))).toEqual(["y"]);
 });
 
 test("a router that cannot reach a region, or has no map yet, takes no machines from a worker", async () => {
@@ -76,12 +79,12 @@ test("a router that cannot reach a region, or has no map yet, takes no machines 
   await fleet.seen(worker, "far");
   fleet.set("down", "router-1", "fra-1");
   await fleet.clock.run(60_000);
-  expect(listed(worker.peek("far"))).toMatchObject({
+  expect(listed(worker.subscribeAndRead("far"))).toMatchObject({
     regions: [{ source: "kept" }],
     endpoints: [{ id: "x" }],
   });
   await fleet.clock.run(550_000);
-  expect(listed(worker.peek("far"))).toMatchObject({
+  expect(listed(worker.subscribeAndRead("far"))).toMatchObject({
     regions: [{ contact: "lost" }],
     endpoints: [{ id: "x" }],
   });
@@ -95,7 +98,7 @@ test("a router that cannot reach a region, or has no map yet, takes no machines 
   fleet.addRouter();
   await fleet.clock.run(10_000);
   expect(fleet.served.get("router-3")?.sent.join()).toContain('"blind":true');
-  expect(listed(worker.peek("far"))).toMatchObject({ complete: false, endpoints: [{ id: "x" }] });
+  expect(listed(worker.subscribeAndRead("far"))).toMatchObject({ complete: false, endpoints: [{ id: "x" }] });
 });
 
 test("an app that has ended while the worker had no router is absent afterwards", async () => {
@@ -107,7 +110,7 @@ test("an app that has ended while the worker had no router is absent afterwards"
   fleet.place("fra", "far");
   fleet.set("running", "router-1");
   await fleet.clock.run(5000);
-  expect(worker.peek("far").placement.result).toBe("absent");
+  expect(worker.subscribeAndRead("far").placement.result).toBe("absent");
 });
 
 test("unknown names displace no app, at a router and at a worker, and leave nothing at the other end", async () => {
@@ -116,13 +119,13 @@ test("unknown names displace no app, at a router and at a worker, and leave noth
   const worker = fleet.addWorker("iad", limits);
   await fleet.seen(worker, "far");
   await fleet.clock.run(2000);
-  const kept = worker.peek("far");
+  const kept = worker.subscribeAndRead("far");
   for (let n = 0; n < 2000; n++) {
-    for (const view of [router, worker]) view.peek(`unknown-${n}`);
+    for (const view of [router, worker]) view.subscribeAndRead(`unknown-${n}`);
     if (n % 10 === 0) await fleet.clock.run(20);
     expect(Math.max(router.size, worker.size)).toBeLessThanOrEqual(60);
   }
-  expect(kept.isCurrent(fleet.clock.monotonicMs())).toBe(true);
+  expect(kept.touchAndCheckServable(fleet.clock.monotonicMs())).toBe(true);
   await fleet.clock.run(150_000);
   expect([router.size, worker.size]).toEqual([1, 1]);
 });
@@ -135,12 +138,12 @@ test("a full view drops the apps that were asked for longest ago, and refuses on
   for (const app of apps) {
     await fleet.seen(view, app);
     expect([
-      first.isCurrent(fleet.clock.monotonicMs()) || idsOf(view.peek("web"))?.length === 2,
+      first.touchAndCheckServable(fleet.clock.monotonicMs()) || idsOf(view.subscribeAndRead("web"))?.length === 2,
       view.size <= 8,
     ]).toEqual([true, true]);
   }
   for (const app of apps.slice(0, 8)) view.watch(app, () => undefined);
-  expect(() => view.peek("far")).toThrow("8 apps are watched");
+  expect(() => view.subscribeAndRead("far")).toThrow("8 apps are watched");
 });
 
 test("too many machines drop apps, too", async () => {
@@ -158,7 +161,7 @@ test("an app with endpoints does not wait for a further region", async () => {
   await fleet.seen(view, "far");
   fleet.set("frozen", "iad-1");
   fleet.place("iad", "far", "y");
-  expect([view.peek("far").isPending, idsOf(view.peek("far"))]).toEqual([false, ["x"]]);
+  expect([view.subscribeAndRead("far").isPending, idsOf(view.subscribeAndRead("far"))]).toEqual([false, ["x"]]);
 });
 
 test("names are found whatever their case, and above apps with dots, also through a router", async () => {
@@ -168,10 +171,10 @@ test("names are found whatever their case, and above apps with dots, also throug
   for (const app of ["Redis", "redis", "Orders", "api.shop"]) fleet.place("fra", app, app);
   await fleet.clock.run(100);
   expect(["Redis", "REDIS", "orders"].map((name) => worker.appNamed(name))).toEqual(["Redis", "redis", "Orders"]);
-  expect(worker.peek("shop").names).toEqual({ isAbove: true });
+  expect(worker.subscribeAndRead("shop").names).toEqual({ isAbove: true });
   fleet.place("fra", "api.shop");
   await fleet.clock.run(100);
-  expect(worker.peek("shop").names).toBeUndefined();
+  expect(worker.subscribeAndRead("shop").names).toBeUndefined();
 });
 
 test("a worker leaves a router that cannot reach a region, unless no router can", async () => {
@@ -186,7 +189,10 @@ test("a worker leaves a router that cannot reach a region, unless no router can"
   fleet.set("running", "fra-1");
   fleet.place("fra", "far", "y");
   await fleet.clock.run(20_000);
-  expect([idsOf(worker.peek("far")), worker.peek("far").placement.complete]).toEqual([["y"], true]);
+  expect([idsOf(worker.subscribeAndRead("far")), worker.subscribeAndRead("far").placement.complete]).toEqual([
+    ["y"],
+    true,
+  ]);
 });
 
 test("without routers, the own region has no age, and an app with capitals is found by its exact name", async () => {
@@ -196,7 +202,7 @@ test("without routers, the own region has no age, and an app with capitals is fo
   for (const app of ["web", "Far"]) await fleet.seen(worker, app);
   fleet.set("down", "router-1");
   await fleet.clock.run(10_000);
-  const ageIn = (region: string): number => worker.peek("web").ageMs(fleet.clock.monotonicMs(), [region]);
+  const ageIn = (region: string): number => worker.subscribeAndRead("web").ageMs(fleet.clock.monotonicMs(), [region]);
   expect([ageIn("iad"), ageIn("fra") > 9000]).toEqual([0, true]);
   await fleet.seen(worker, "far");
   expect([worker.appNamed("Far"), worker.appNamed("far")]).toEqual(["Far", "far"]);

@@ -13,7 +13,7 @@ import { AppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import type { Location } from "@patina/placement";
 import { Entries, type ViewOptions } from "./entries.js";
-import type { Need, AppSnapshot } from "./app-snapshot.js";
+import type { DetailLevel, AppSnapshot } from "./app-snapshot.js";
 import { resolveSpelling } from "./resolve-spelling.js";
 import { waitWhilePending } from "./wait-while-pending.js";
 import { columnsOf, hasColumns } from "./wire/parts.js";
@@ -34,7 +34,7 @@ export class View {
   /**
    * Returns the app's latest snapshot without waiting. The snapshot `isPending` if a region has yet to send the app.
    */
-  peek(app: string, need: Need = "rows"): AppSnapshot {
+  subscribeAndRead(app: string, need: DetailLevel = "rows"): AppSnapshot {
     const entry = this.#entries.getOrAdd(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#isClientRequest) entry.askedMs = nowMs; // Keeps the app subscribed.
@@ -42,41 +42,41 @@ export class View {
     const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
     // Suppose that a machine is moving from this region to fra. Whether to list the machine here depends on what fra
     // reports, so the app is read again with all regions.
-    if (need === "own" && hasMovingMachine(snapshot)) return this.peek(app, "endpoints");
+    if (need === "own" && hasMovingMachine(snapshot)) return this.subscribeAndRead(app, "endpoints");
     return snapshot;
   }
 
   /**
-   * Returns a snapshot like `peek`, but is cheaper for clients that poll a large app. A large app's snapshot is
+   * Returns a snapshot like `subscribeAndRead`, but is cheaper for clients that poll a large app. A large app's snapshot is
    * "pinned" for a short time: further polls return the same snapshot, even if the app changes.
    */
-  poll(app: string, need: Need): AppSnapshot {
-    if (!this.#isClientRequest) return this.peek(app, need);
+  poll(app: string, need: DetailLevel): AppSnapshot {
+    if (!this.#isClientRequest) return this.subscribeAndRead(app, need);
     const entry = this.#entries.getOrAdd(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     const pinned = entry.pinned(nowMs);
     if (pinned !== undefined) return pinned;
-    const snapshot = this.peek(app, need);
+    const snapshot = this.subscribeAndRead(app, need);
     entry.notePolled(snapshot, nowMs); // Pins the snapshot if the app is large.
     return snapshot;
   }
 
   /** Waits until the app's snapshot is no longer pending, and passes it to `done`. May call `done` synchronously. */
-  settled(app: string, done: (snapshot: AppSnapshot) => void, need: Need = "rows"): void {
+  whenLoaded(app: string, done: (snapshot: AppSnapshot) => void, need: DetailLevel = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending) return done(first);
     const watchedNeed = need === "own" ? "endpoints" : need; // `watch` always covers all regions.
     waitWhilePending(first, {
       clock: this.#options.clock,
-      releaseSlot: this.admitWaiting(),
+      releaseSlot: this.acquireWaitingSlot(),
       watchApp: (listener) => this.watch(app, listener, watchedNeed),
-      readApp: () => this.peek(app, watchedNeed),
+      readApp: () => this.subscribeAndRead(app, watchedNeed),
       done,
     });
   }
 
   /** Takes a slot for a waiting request, and returns a function that releases it. Throws `too-many`. */
-  admitWaiting(): () => void {
+  acquireWaitingSlot(): () => void {
     const { waitingMax } = this.#options.config;
     if (this.#waitingRequests >= waitingMax)
       throw new AppError("too-many", `${waitingMax} resolutions are under way`, { hint: "Ask another agent." });
@@ -88,7 +88,7 @@ export class View {
    * Keeps the app subscribed until the returned function is called. The listener is called when the last snapshot
    * becomes outdated. It must not read the app synchronously, because the change may be only half applied.
    */
-  watch(app: string, listener: () => void, need: Exclude<Need, "own"> = "rows"): () => void {
+  watch(app: string, listener: () => void, need: Exclude<DetailLevel, "own"> = "rows"): () => void {
     return this.#entries.addListener(this.#entries.getOrAdd(app, need), listener);
   }
 
@@ -108,15 +108,15 @@ export class View {
   /**
    * Adds an entry, but no snapshot, for an app loaded from disk. `options.source` must already subscribe to the app.
    */
-  adopt(app: string, need: Need): void {
+  adopt(app: string, need: DetailLevel): void {
     this.#entries.getOrAdd(app, need);
   }
 
   /**
    * Resolves an app's name case-insensitively, preferring the exact spelling, then lower case, then any other.
-   * Undefined means that the answer is not known yet: wait for `settled` with the lower-case name.
+   * Undefined means that the answer is not known yet: wait for `whenLoaded` with the lower-case name.
    */
-  appNamed(name: string, need: Need = "endpoints"): string | undefined {
+  appNamed(name: string, need: DetailLevel = "endpoints"): string | undefined {
     return resolveSpelling(this, name, need);
   }
 
@@ -133,7 +133,7 @@ export class View {
   }
 
   /** The cheapest need that includes every column that these rules read. */
-  needFor(rules: EndpointRules): Need {
+  needFor(rules: EndpointRules): DetailLevel {
     return hasColumns(this.#options.source.columns, columnsOf(rules)) ? "endpoints" : "rows";
   }
 
@@ -143,7 +143,7 @@ export class View {
   }
 
   /** Whether a caller watches the app, or has asked for it recently. */
-  isFollowed(app: string): boolean {
+  isSubscribed(app: string): boolean {
     return this.#entries.highestNeed(app) !== undefined;
   }
 

@@ -35,7 +35,7 @@ class Tiers {
     const view = {
       ...{ nodeId: "a", api: "http://a", hasSynced: true, definition: 1 },
       ...{ voters: () => ["a"], members: () => [], hasGaps: () => false },
-      ...{ highWater: () => HIGH_WATER, regionHighWater: () => HIGH_WATER },
+      ...{ latestTimestampOf: () => HIGH_WATER, latestRegionTimestamp: () => HIGH_WATER },
       apps: () => [...this.apps.keys()],
       classOf: (app: string) => this.apps.get(app),
     };
@@ -77,7 +77,7 @@ class Tiers {
   #answer(asked: AuditRequest): BorderInput {
     if (this.fails(asked)) return { kind: "index-failed" };
     if (asked.kind === "read-sums") {
-      const sums = { rows: this.fib.appsIn("iad"), sums: this.fib.sumsOf("iad", asked.count) };
+      const sums = { rows: this.fib.appCountIn("iad"), sums: this.fib.bucketChecksumsOf("iad", asked.count) };
       this.bytes += JSON.stringify(sums).length;
       return { kind: "sums", sums };
     }

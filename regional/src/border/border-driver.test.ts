@@ -12,7 +12,7 @@ import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Routers } from "../routers/routers.js";
-import { BorderDriver } from "./border-driver.js";
+import { PublisherDriver } from "./border-driver.js";
 import { SCHEMA_FILES } from "../tier.js";
 
 let dir: string;
@@ -78,7 +78,7 @@ test("held removals are sent once an operator confirms them", { timeout: 30_000 
   isReplaced = false;
   let tell: (event: AgentEvent) => void = () => undefined;
   const daemon = processOf((listener) => (tell = listener));
-  const driver = new BorderDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined });
+  const driver = new PublisherDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined });
   const write = (deleted: boolean): void => {
     const rows = Array.from({ length: 20 }, (_, i) => ({
       table: "machines",
@@ -105,7 +105,7 @@ test("held removals are sent once an operator confirms them", { timeout: 30_000 
 
 test("a replaced region logs one error, and stops sending", { timeout: 30_000 }, async () => {
   const daemon = processOf(() => undefined);
-  const driver = new BorderDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined });
+  const driver = new PublisherDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined });
   driver.start();
   try {
     await vi.waitFor(() => expect(driver.counts.unanswered).toBeGreaterThanOrEqual(4), { timeout: 20_000 });

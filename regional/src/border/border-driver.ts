@@ -34,7 +34,7 @@ import { RequestSender } from "./request-sender.js";
 import { DatabaseView } from "./database-view.js";
 import { BORDER } from "../tier.js";
 
-export interface BorderDriverOptions {
+export interface PublisherDriverOptions {
   readonly daemon: Daemon;
   readonly routers: Routers;
   /** Runs before each request to a router. If this hook throws, the request is not sent and counts as failed. */
@@ -45,7 +45,7 @@ export interface BorderDriverOptions {
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
 }
 
-export class BorderDriver {
+export class PublisherDriver {
   readonly #daemon: Daemon;
   readonly #stateMachine: Border;
   readonly #regionReader: DatabaseView;
@@ -62,14 +62,14 @@ export class BorderDriver {
     holdDownMs,
     location,
     beforeRequest = async () => Promise.resolve(),
-  }: BorderDriverOptions) {
+  }: PublisherDriverOptions) {
     this.#sender = new RequestSender({ daemon, routers, beforeRequest, isStopped: () => this.#isStopped });
     // The generation increases with each restore from a backup, so that routers can reject agents with older data.
     const { name: region, generation } = daemon.database.cluster;
     this.#daemon = daemon;
     // Each region tries the routers in its own order, which spreads the load. All agents of a region use the same
     // order.
-    const routerUrls = (): string[] => routers.inOrder(region);
+    const routerUrls = (): string[] => routers.urlsInOrderFor(region);
     const revokedHosts = new RevokedHosts(daemon);
     // A router checks the timestamp of each signed request, so an accepted request confirms this agent's clock.
     const onAccepted = (): void => daemon.confirmTime();
@@ -106,10 +106,12 @@ export class BorderDriver {
   #registerHealthWarnings(addressColumn: string): void {
     this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#stateMachine.unpublishable));
     // A region without routers may be used as a plain replicated database, whose schema needs no apps.
-    const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
+    const hasRouters = (): boolean => this.#routers.urlsInOrderFor(this.#daemon.database.cluster.name).length > 0;
     this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#regionReader.schemaFault : undefined));
     this.#daemon.watchFinding("unpublished-tables", () =>
-      hasRouters() || this.#routers.isStandalone ? this.#regionReader.unpublishedTables(addressColumn) : undefined,
+      hasRouters() || this.#routers.isStandalone
+        ? this.#regionReader.unpublishedTablesWarning(addressColumn)
+        : undefined,
     );
   }
 
@@ -209,7 +211,7 @@ export class BorderDriver {
    * class returns the last class that it computed. Other agents remember no class, and assume `standby` so that they
    * still list the app's machines.
    */
-  lastClass(app: string): PlacementClass | undefined {
+  fallbackClass(app: string): PlacementClass | undefined {
     const advertised = this.#stateMachine.advertised(app);
     if (advertised !== undefined || this.#stateMachine.keepsSummary) return advertised;
     return this.#hasApp(app) ? "standby" : undefined;
@@ -246,7 +248,7 @@ export class BorderDriver {
   /**
    * Explains why an existing app's name cannot be published. Undefined if the name is valid, or the app does not exist.
    */
-  problemOf(app: string): string | undefined {
+  whyUnpublishable(app: string): string | undefined {
     const problem = appNameProblem(app);
     return problem !== undefined && this.#hasApp(app) ? problem : undefined;
   }

@@ -132,8 +132,8 @@ function settled(view: RegionView): RegionView {
     members: () => view.members(),
     apps: () => view.apps(),
     classOf: (app) => view.classOf(app),
-    highWater: (app) => view.highWater(app),
-    regionHighWater: () => view.regionHighWater(),
+    latestTimestampOf: (app) => view.latestTimestampOf(app),
+    latestRegionTimestamp: () => view.latestRegionTimestamp(),
     hasGaps: () => view.hasGaps(),
   };
 }
@@ -180,9 +180,9 @@ test("an audit reads only apps whose rows are wrong", () => {
   const asked: string[] = [];
   start((view) => ({
     ...settled(view),
-    highWater: (app) => {
+    latestTimestampOf: (app) => {
       asked.push(app);
-      return view.highWater(app);
+      return view.latestTimestampOf(app);
     },
   }));
   write(Array.from({ length: APPS }, (_, i) => machine(i, 0)));

@@ -50,15 +50,15 @@ export class DatabaseView implements RegionView {
    * publish, because it has yet to adopt a schema that defines apps.
    */
   get definition(): number | undefined {
-    return this.#appReader.definition;
+    return this.#appReader.definitionVersion;
   }
 
   get schemaFault(): string | undefined {
     return this.#appReader.schemaFault;
   }
 
-  unpublishedTables(addressColumn: string): string | undefined {
-    return this.#appReader.unpublishedTables(addressColumn);
+  unpublishedTablesWarning(addressColumn: string): string | undefined {
+    return this.#appReader.unpublishedTablesWarning(addressColumn);
   }
 
   /** The node ids among which majorities are counted: all members that have not left, even if they are down. */
@@ -92,11 +92,11 @@ export class DatabaseView implements RegionView {
   }
 
   /** The latest timestamp of the app's rows, including deleted ones. */
-  highWater(app: string): Hlc {
+  latestTimestampOf(app: string): Hlc {
     return this.#appReader.highWater(app);
   }
 
-  regionHighWater(): Hlc {
+  latestRegionTimestamp(): Hlc {
     return this.#daemon.database.highWater();
   }
 

@@ -16,10 +16,10 @@ import {
   REASON_TEXTS,
   rowPrefix,
   startedStateOf,
-  troubleOf,
-  whyOut,
+  healthOfRow,
+  explainIfUnhealthy,
 } from "@patina/endpoints";
-import type { BorderDriver } from "./border-driver.js";
+import type { PublisherDriver } from "./border-driver.js";
 import type { AppReader } from "../machines/app-reader.js";
 import { machinesOf } from "../machines/machines.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
@@ -27,7 +27,7 @@ import type { MachineAvailability } from "../machines/machine-availability.js";
 export interface ExplainParts {
   readonly daemon: Daemon;
   /** The component that publishes the region's apps to the global index. */
-  readonly border: BorderDriver;
+  readonly border: PublisherDriver;
   readonly appReader: AppReader;
   readonly availability: MachineAvailability;
   readonly endpointRules: EndpointRules;
@@ -47,7 +47,7 @@ export function explainApp(
   const { database, nodeId, hasSynced } = daemon;
   const { name: region, generation } = database.cluster;
   const { isPublishing, doubts: rowsReportedWrong } = border.counts;
-  const whyUnpublishable = border.problemOf(app);
+  const whyUnpublishable = border.whyUnpublishable(app);
 
   // Read the app's machine rows, and find the unhealthy machines, which get no traffic.
   const { machines: rows, leftOut, ...details } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
@@ -57,14 +57,14 @@ export function explainApp(
   const machinesByRow = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
   const unhealthy = rows.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
-    // `whyOut` covers all other reasons, and returns undefined for a healthy machine.
-    const why = unconfirmed.has(row) ? REASON_TEXTS.unconfirmed : whyOut(regionalState, row, endpointRules);
+    // `explainIfUnhealthy` covers all other reasons, and returns undefined for a healthy machine.
+    const why = unconfirmed.has(row) ? REASON_TEXTS.unconfirmed : explainIfUnhealthy(regionalState, row, endpointRules);
     return why === undefined ? [] : [{ row, why }];
   });
 
   // Describe the unhealthy machines. `why` is the reason in words, and `cause` is the reason's code, such as `drained`.
   const unhealthyDetails = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
-    const cause = unconfirmed.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
+    const cause = unconfirmed.has(row) ? "unconfirmed" : healthOfRow(regionalState, row, endpointRules);
     const worker = machinesByRow.get(row)?.worker;
     const address = row[endpointRules.addressColumn];
     return {
@@ -77,7 +77,7 @@ export function explainApp(
   });
 
   // The column that holds the app's name is reported only if all tables use the same one.
-  const [appColumn, ...otherColumns] = new Set(database.apps.tables().map((table) => database.apps.column(table)));
+  const [appColumn, ...otherColumns] = new Set(database.apps.tables().map((table) => database.apps.appColumn(table)));
   // Count the gaps in the transactions that this replica has received from each writer.
   let gaps = 0;
   for (const holding of database.holdings().values()) gaps += holding.gaps.size;
@@ -104,7 +104,7 @@ export function explainApp(
     peers: daemon.reachable().length,
     gaps,
     quarantined: database.quarantinedCount(),
-    quarantine_reasons: database.apps.quarantined(app),
+    quarantine_reasons: database.apps.quarantineReasons(app),
     hlc: String(database.highWater()), // The latest timestamp in the whole database.
   };
 }
@@ -118,7 +118,7 @@ function leasesOf(
   availability: MachineAvailability,
 ): GivenAnswer<Api["explainInRegion"]>["leases"] {
   return [...new Set(machines.map(({ worker }) => worker ?? NO_WORKER))].flatMap((worker) =>
-    availability.registrarsOf(worker).map(({ source }) => {
+    availability.leasesOf(worker).map(({ source }) => {
       const holderOnWorker = isSchedulerLease(source) ? "scheduler" : "registrar";
       return {
         prefix: rowPrefix(worker, source),

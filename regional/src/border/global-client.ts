@@ -65,7 +65,7 @@ export class GlobalClient {
     this.#options.onAccepted();
     // `revoked` is a digest of the router's revoked hosts. If it differs here, the lists are exchanged in the
     // background.
-    void this.#options.revokedHosts.compare(client.url, revoked);
+    void this.#options.revokedHosts.exchangeIfDifferent(client.url, revoked);
   }
 
   /**

@@ -2,16 +2,16 @@
  * The HTTP routes of the publisher (the "border"), which tells the routers which apps this region has. The routers are
  * the global tier: they keep the index from apps to regions.
  */
-import { bodyOf, leaseOf as callerOf, serve } from "@patina/api";
+import { bodyOf, admittedRequestOf as callerOf, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { Hono } from "hono";
 import type { Routers } from "../routers/routers.js";
-import type { BorderDriver } from "./border-driver.js";
+import type { PublisherDriver } from "./border-driver.js";
 
 interface Parts {
   readonly daemon: Daemon;
-  readonly border: BorderDriver;
+  readonly border: PublisherDriver;
   readonly routers: Routers;
 }
 
@@ -25,12 +25,16 @@ export function addPublisherRoutes(app: Hono, { daemon, border, routers }: Parts
   // A router announces router URLs (`global`), in case none of the routers that this agent knows responds any more.
   serve(app, API.introduceRouters, async (c) => {
     routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
-    return { global: routers.inOrder(region) };
+    return { global: routers.urlsInOrderFor(region) };
   });
   // If too many apps vanish at once, the publisher withdraws them from the routers only after an operator confirms it.
   serve(app, API.confirmWithdrawals, async (c) => {
     const confirmed = border.confirmWithdrawals();
-    await daemon.events.done(callerOf(c), { action: "withdraw", subject: `apps of ${region}` }, `${confirmed} apps`);
+    await daemon.events.recordDone(
+      callerOf(c),
+      { action: "withdraw", subject: `apps of ${region}` },
+      `${confirmed} apps`,
+    );
     return { confirmed };
   });
 }

@@ -1,7 +1,7 @@
 /**
  * Exchanges lists of revoked hosts between a region and the routers, so that each tier also rejects the hosts that the
  * other tier has revoked. A router includes a digest of its list in each heartbeat response. The region's publisher
- * passes the digest to `compare`, which exchanges the full lists only if the digests differ.
+ * passes the digest to `exchangeIfDifferent`, which exchanges the full lists only if the digests differ.
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
@@ -28,7 +28,7 @@ export class RevokedHosts {
    * Exchanges the lists if the router's digest, `theirs`, differs from this region's. Routers of earlier releases send
    * no digest. A failed exchange is retried after the next heartbeat.
    */
-  async compare(router: string, theirs: string | undefined): Promise<void> {
+  async exchangeIfDifferent(router: string, theirs: string | undefined): Promise<void> {
     if (theirs === undefined) return;
     const { access, config, log } = this.#daemon;
     const region = config.cluster.name;

@@ -63,7 +63,7 @@ function agentForFormerName({ node, worker }: AgentSelection["formerNames"][numb
  */
 function msSinceRestore({ database, nodeId }: AgentFactsSource, wallMs: number): number | undefined {
   // If no restore has dropped this host, the host has no reason to expect the members from before a restore.
-  if (!database.members.wasDropped(nodeId)) return undefined;
+  if (!database.members.wasAbsentAtRestore(nodeId)) return undefined;
   const firstJoinTimestamp = database.members.firstEnlistment();
   return firstJoinTimestamp === undefined ? 0 : wallMs - hlcToMs(firstJoinTimestamp);
 }

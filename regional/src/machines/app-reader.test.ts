@@ -77,9 +77,9 @@ test("the definition of an app changes with the view and the columns it uses, an
     if (write === undefined) throw new Error("nothing to apply");
     const [outcome] = other.commit([{ kind: "rows", rows: [write] }], systemNow().wallMs);
     if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
-    return detail.definition;
+    return detail.definitionVersion;
   };
-  const first = detail.definition;
+  const first = detail.definitionVersion;
   expect(first).toBeDefined();
   expect(after(`${table(`${state}, zone TEXT`)}${view}`)).toBe(first);
   expect(after(`${table(`${state}, zone TEXT`)}${view} CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);`)).toBe(
@@ -114,7 +114,7 @@ test("without a view, the states in all tables of apps give the classes", () => 
   const detail = detailOf(PODS + VOLUMES, pods, volumes);
   expect(["a", "b", "c", "d"].map((app) => detail.classOf(app))).toEqual(["serving", "standby", undefined, "standby"]);
   expect(detail.apps().map(({ app }) => app)).toEqual(["a", "b", "d"]);
-  expect([detail.definition, detail.schemaFault]).toEqual([1, undefined]);
+  expect([detail.definitionVersion, detail.schemaFault]).toEqual([1, undefined]);
   expect(detailOf(VOLUMES, volumes).classOf("d")).toBe("serving");
 });
 
@@ -136,6 +136,6 @@ test("a table that the view skips is named if it has the configured column of ad
   const detail = detailOf(
     `${PODS}${vms}CREATE VIEW app_placement AS SELECT service AS app, 'serving' AS class FROM pods;`,
   );
-  expect(detail.unpublishedTables("endpoint")).toContain("only in vms are not published");
-  expect(detail.unpublishedTables("address")).toBeUndefined();
+  expect(detail.unpublishedTablesWarning("endpoint")).toContain("only in vms are not published");
+  expect(detail.unpublishedTablesWarning("address")).toBeUndefined();
 });

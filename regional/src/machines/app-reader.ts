@@ -63,7 +63,7 @@ export class AppReader {
   }
 
   /** Returns a warning if the schema's own view ignores a table whose machines have addresses. */
-  unpublishedTables(addressColumn: string): string | undefined {
+  unpublishedTablesWarning(addressColumn: string): string | undefined {
     if (this.#viewSql !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
       this.#database.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
@@ -82,7 +82,7 @@ export class AppReader {
    * The version of the view's definition, or undefined if this agent must not publish. The version changes when the
    * view or a column that the view uses changes. The publisher then re-examines all apps.
    */
-  get definition(): number | undefined {
+  get definitionVersion(): number | undefined {
     const { version } = this.#viewDefinition;
     if (version !== undefined) return version;
     // There is no version, so this agent's schema defines no apps. That has two possible causes:
@@ -90,7 +90,7 @@ export class AppReader {
     //   the region.
     // - This agent has not adopted the cluster's schema. If this agent published, it would withdraw the apps that the
     //   other agents have.
-    const hasClusterSchema = this.#database.schemas.unadopted === undefined;
+    const hasClusterSchema = this.#database.schemas.migrationError === undefined;
     return hasClusterSchema ? DEFINES_NO_APPS : undefined;
   }
 
@@ -101,7 +101,7 @@ export class AppReader {
 
   nameQueries(): string[] {
     return this.#database.apps.tables().map((table) => {
-      const column = quoteName(this.#database.apps.column(table) ?? "app");
+      const column = quoteName(this.#database.apps.appColumn(table) ?? "app");
       return `SELECT DISTINCT ${column} FROM ${quoteName(table)} WHERE ${column} IS NOT NULL`;
     });
   }
@@ -164,7 +164,7 @@ export class AppReader {
   highWater(app: string): Hlc {
     let high = 0n;
     for (const table of this.#database.apps.tables()) {
-      const stamp = this.#database.apps.highWater(table, app);
+      const stamp = this.#database.apps.latestTimestamp(table, app);
       if (stamp > high) high = stamp;
     }
     return high;

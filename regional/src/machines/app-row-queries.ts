@@ -4,7 +4,7 @@
  * condition (`where`) for the group's rows. Rows that are too large are read "shortened", without their long values.
  */
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { appCondition, type Group, STATE } from "./instances.js";
+import { fromWhereAppSql, type Group, STATE } from "./instances.js";
 
 export const DESTROYED = "destroyed";
 export const AND_NOT_DESTROYED = ` AND ${STATE} IS NOT '${DESTROYED}'`;
@@ -19,7 +19,7 @@ export type RowSource = Pick<ReplicatedDatabase, "apps" | "columns" | "read" | "
 /** Selects each row's columns, followed by its key. For example: `SELECT *, "id" FROM "machines" WHERE "app" = ?`. */
 export function selectAppRows(database: RowSource, group: Group, isShortened: boolean): string {
   const columns = isShortened ? group.columns.map((name) => shortenedColumn(group, name)).join() : "*";
-  const fromTableWhereApp = appCondition(database, group.table);
+  const fromTableWhereApp = fromWhereAppSql(database, group.table);
   return `SELECT ${columns}, ${group.key.map(quoteName).join()} ${fromTableWhereApp}`;
 }
 
@@ -34,7 +34,7 @@ export function countNotDestroyed(database: RowSource, groups: readonly Group[],
   let count = 0;
   for (const { table, columns, where } of groups) {
     const stateFilter = columns.includes(STATE) ? AND_NOT_DESTROYED : "";
-    const fromTableWhereApp = appCondition(database, table);
+    const fromTableWhereApp = fromWhereAppSql(database, table);
     const sql = `SELECT count(*) ${fromTableWhereApp} AND ${where}${stateFilter}`;
     count += Number(database.read(sql, [app])[0]?.[0] ?? 0);
   }

@@ -81,7 +81,7 @@ export class AppRows {
   }
 
   /** The bytes that this app uses beyond its free allowance. */
-  get excess(): number {
+  get bytesOverAllowance(): number {
     return Math.max(0, this.bytes - FREE_BYTES.app - this.#rowsById.size * FREE_BYTES.row);
   }
 
@@ -110,7 +110,7 @@ export class AppRows {
    * Reads one changed row again. Returns false if the full rows no longer fit, in which case the caller must read the
    * whole app again.
    */
-  update(table: string, key: readonly SqlValue[], budget: number): boolean {
+  tryRereadRow(table: string, key: readonly SqlValue[], budget: number): boolean {
     const group = this.#groups.find((it) => it.table === table);
     if (group === undefined) return true; // The table holds no machines.
     this.#cachedList = undefined;
@@ -163,7 +163,7 @@ export class AppRows {
 
     // The totals now include the row. If they exceed a limit, remove the row again.
     const isWithinAppLimits = this.#rowsById.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX;
-    if (isWithinAppLimits && this.excess <= budget) return true;
+    if (isWithinAppLimits && this.bytesOverAllowance <= budget) return true;
     this.#delete(id);
     return false;
   }

@@ -7,7 +7,7 @@ import { Feed } from "@patina/view";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { AppReader } from "./app-reader.js";
-import { RegionParts } from "./region-parts.js";
+import { RegionAppStates } from "./region-parts.js";
 import { AppStreams } from "./app-streams.js";
 
 let region: RegionStore;
@@ -19,7 +19,7 @@ let daemon: {
   onEvent: (listener: (event: AgentEvent) => void) => void;
 };
 let onEvent: (event: AgentEvent) => void;
-let parts: RegionParts;
+let parts: RegionAppStates;
 let streams: AppStreams;
 let over: AbortController;
 
@@ -35,10 +35,10 @@ beforeEach(() => {
     onEvent: (listener) => void (onEvent = listener),
   };
   const detail = new AppReader(database);
-  parts = new RegionParts({
+  parts = new RegionAppStates({
     daemon,
     appReader: detail,
-    availability: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+    availability: { reasonsToAvoid: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
     rules,
   });
   const source = {

@@ -45,7 +45,7 @@ export class CachedApp {
   /** Reads the outdated rows again. Returns false if the app has to be read in full instead. */
   tryRefresh(budgetBytes: number): boolean {
     for (const [id, { table, key }] of this.#outdatedRows) {
-      if (!this.rows.update(table, key, budgetBytes)) return false;
+      if (!this.rows.tryRereadRow(table, key, budgetBytes)) return false;
       this.#outdatedRows.delete(id);
     }
     return true;

@@ -16,7 +16,7 @@ export function derivedView(database: Pick<ReplicatedDatabase, "apps" | "columns
     database.columns(table).some((name) => name.toLowerCase() === column);
   const withState = tables.filter((table) => has(table, "state"));
   const rows = tables.map((table) => {
-    const app = quoteName(database.apps.column(table) ?? "app");
+    const app = quoteName(database.apps.appColumn(table) ?? "app");
     // Rows without a `state` column normally count as started. But if other tables have states and this one has no
     // addresses either, it holds things such as volumes, which must not attract traffic.
     const assumed = withState.length === 0 || has(table, "address") ? "'started'" : "'stopped'";

@@ -34,7 +34,7 @@ export function describeAgent(thisAgent: ThisAgent, node: string, region: Region
   // The region's record that the node left or died. Unlike the gossip state, it survives restarts.
   const departure = members.departure(node);
   // A restore has dropped the node from the roster, but nobody has evicted it.
-  const isExpectedBack = members.wasDropped(node) && !members.isNodeEvicted(node);
+  const isExpectedBack = members.wasAbsentAtRestore(node) && !members.isNodeEvicted(node);
 
   // Normally these two are the same. A replaced node still claims `iad-2`, but its successor is that worker now.
   const claimedName = isSelf ? ownWorker : workerByNode.get(node);

@@ -35,12 +35,12 @@ export class FormerHosts {
   }
 
   /** Invalidates the cache for a worker. Call it when the worker's hosts or administrative state have changed. */
-  forget(worker: string): void {
+  invalidate(worker: string): void {
     this.#cache.forget(worker);
   }
 
   /** Returns the worker's waiting machines. There are none while the whole worker is down. */
-  waiting(worker: string): readonly WaitingMachine[] {
+  leftBehindMachines(worker: string): readonly WaitingMachine[] {
     // Hosts never share a node id, so a name with only one node id cannot have a former host.
     const wasNameReused = this.#daemon.database.workers.nodesNamed(worker).length >= 2;
     if (!wasNameReused || this.#workers.down.has(worker)) return [];
@@ -65,7 +65,7 @@ export class FormerHosts {
   }
 
   /**
-   * Returns the ids of the machines that came from other hosts with this agent's worker name. Unlike `waiting`, this
+   * Returns the ids of the machines that came from other hosts with this agent's worker name. Unlike `leftBehindMachines`, this
    * includes the machines of hosts that are still running.
    */
   idsFromOtherHosts(): string[] {
@@ -88,7 +88,7 @@ export class FormerHosts {
     const tables = database.apps.machineTables();
     return rows.flatMap((row) => {
       const { table, key } = row;
-      const appColumn = tables.includes(table) ? database.apps.column(table) : undefined;
+      const appColumn = tables.includes(table) ? database.apps.appColumn(table) : undefined;
       if (appColumn === undefined) return [];
       const values = database.readObject(table, key)?.values;
       if (values === undefined) return [];

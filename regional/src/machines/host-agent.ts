@@ -1,6 +1,6 @@
 /**
- * The interfaces through which the code that tracks hosts (`WorkerParts` and its components) reaches the outside world.
- * In production they are implemented by the daemon, `RegionFinder` and a file on disk. The simulator supplies its own
+ * The interfaces through which the code that tracks hosts (`WorkerTracking` and its components) reaches the outside world.
+ * In production they are implemented by the daemon, `PeerFinder` and a file on disk. The simulator supplies its own
  * implementations, so that it can run the same code in virtual time.
  */
 import type { Daemon } from "@patina/daemon";
@@ -27,7 +27,7 @@ export interface HostAgent extends Pick<
 > {
   /** Undefined for an agent without a certificate. */
   readonly credentials: object | undefined;
-  readonly events: Pick<Daemon["events"], "done">;
+  readonly events: Pick<Daemon["events"], "recordDone">;
   readonly log: Pick<Daemon["log"], "debug" | "info" | "warn">;
 }
 
@@ -42,11 +42,11 @@ export interface RouterReports {
    * The roll call: the agents of this region that have contacted a router recently. Undefined if no router has
    * responded.
    */
-  roll(): Roll | undefined;
+  recentlySeenAgents(): Roll | undefined;
 }
 
 /** Saves the nodes that this agent knows to be definitely down, so that it remembers them after a restart. */
-export interface SilentNodes {
+export interface SavedDownNodes {
   read(): readonly string[];
-  keep(nodes: readonly string[]): void;
+  save(nodes: readonly string[]): void;
 }

@@ -72,7 +72,7 @@ export function listInstances(database: ReplicatedDatabase, app: string, limit: 
 export function groupsOf(database: Pick<ReplicatedDatabase, "apps" | "columns">): Group[] {
   const tables = database.apps
     .machineTables()
-    .map((table) => ({ table, columns: database.columns(table), key: database.apps.key(table) }));
+    .map((table) => ({ table, columns: database.columns(table), key: database.apps.keyColumns(table) }));
   const withState = tables.filter(({ columns }) => columns.includes(STATE));
   const withoutState = tables.filter((table) => !withState.includes(table));
   return [
@@ -115,12 +115,12 @@ function clausesForRowsAfter(
 ): { readonly sql: string; readonly params: SqlValue[] } {
   const after =
     from.length === 0 ? "" : ` AND (${key.map(quoteName).join(", ")}) > (${from.map(() => "?").join(", ")})`;
-  return { sql: `${appCondition(database, table)} AND ${where}${after}`, params: [app, ...from] };
+  return { sql: `${fromWhereAppSql(database, table)} AND ${where}${after}`, params: [app, ...from] };
 }
 
 /** The FROM and WHERE clauses that select an app's rows in a table. The app's name is the only parameter. */
-export function appCondition(database: Pick<ReplicatedDatabase, "apps">, table: string): string {
-  return `FROM ${quoteName(table)} WHERE ${quoteName(database.apps.column(table) ?? "app")} = ?`;
+export function fromWhereAppSql(database: Pick<ReplicatedDatabase, "apps">, table: string): string {
+  return `FROM ${quoteName(table)} WHERE ${quoteName(database.apps.appColumn(table) ?? "app")} = ?`;
 }
 
 function fillPage({ key, columns }: Group, candidates: Iterable<readonly SqlValue[]>, room: PageRoom): GroupPage {
@@ -161,10 +161,10 @@ function countRemaining(database: ReplicatedDatabase, groups: readonly Group[], 
 export function* scanInstances(database: ReplicatedDatabase, app: string, pageRows: number): Generator<Instance[]> {
   let page: Instance[] = [];
   for (const table of database.apps.machineTables()) {
-    const keyColumns = database.apps.key(table).map(quoteName).join();
-    const fromAppRows = appCondition(database, table);
+    const keyColumns = database.apps.keyColumns(table).map(quoteName).join();
+    const fromAppRows = fromWhereAppSql(database, table);
     const keys = database.read(`SELECT ${keyColumns} ${fromAppRows}`, [app]);
-    const rowByKeySql = selectByKey(table, database.apps.key(table));
+    const rowByKeySql = selectByKey(table, database.apps.keyColumns(table));
     for (let first = 0; first < keys.length; first += pageRows) {
       // A page is yielded only when another follows. The last page, which may be empty, is yielded after the loops.
       if (page.length > 0) yield page;

@@ -7,11 +7,11 @@ import {
   HOST_STATES,
   isAmongLapses,
   type MachineRow,
-  type Out,
+  type OutOfService,
   type RegistrarState,
-  reportIn,
+  parseRegistrarReport,
   rowPrefix,
-  silentPrefixes,
+  prefixesWithoutLiveLease,
 } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
@@ -48,16 +48,19 @@ export class LeaseStates {
    * - `registrars` has the id prefixes of the machines whose lease has expired.
    * - `checks` has the output of each failing health check, by machine id.
    */
-  reasonsToAvoid(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
+  reasonsToAvoid(
+    machines: readonly MachineRow[],
+    workers: readonly string[],
+  ): Pick<OutOfService, "registrars" | "checks"> {
     const summaries = workers.map((worker) => this.#leaseSummaryOf(worker));
     const withExpiredLeases = summaries.filter((it) => it.expiredPrefixes.length > 0);
     const failing = summaries.flatMap((it) => [...it.failing]);
     if (withExpiredLeases.length === 0 && failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
     // Two leases can cover one machine, such as the leases of a Kubernetes cluster and of one of its namespaces. One
-    // valid lease is enough, so `silentPrefixes` leaves out the machines that a valid lease still covers.
+    // valid lease is enough, so `prefixesWithoutLiveLease` leaves out the machines that a valid lease still covers.
     const registrars = withExpiredLeases.flatMap((it) =>
-      silentPrefixes(it.expiredPrefixes, it.validPrefixes, [...ids]),
+      prefixesWithoutLiveLease(it.expiredPrefixes, it.validPrefixes, [...ids]),
     );
     const checks = failing.filter(([id]) => ids.has(id));
     return {
@@ -69,12 +72,12 @@ export class LeaseStates {
   #leaseSummaryOf(worker: string): LeaseSummary {
     const cached = this.#leaseSummaries.get(worker);
     if (cached !== undefined) return cached;
-    const leases = this.registrarsOf(worker);
-    // A lease's `source` is its name, and its `report` is the registrar's status as JSON, which `reportIn` parses.
+    const leases = this.leasesOf(worker);
+    // A lease's `source` is its name, and its `report` is the registrar's status as JSON, which `parseRegistrarReport` parses.
     const summary = {
       expiredPrefixes: leases.filter((it) => it.isLapsed).map((it) => rowPrefix(worker, it.source)),
       validPrefixes: leases.filter((it) => !it.isLapsed).map((it) => rowPrefix(worker, it.source)),
-      failing: new Map(leases.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
+      failing: new Map(leases.flatMap(({ report }) => Object.entries(parseRegistrarReport(report).failing))),
     };
     if (this.#leaseSummaries.size >= WORKERS_KEPT_MAX) this.#leaseSummaries.clear();
     this.#leaseSummaries.set(worker, summary);
@@ -82,7 +85,7 @@ export class LeaseStates {
   }
 
   /** Returns the worker's leases from the database, with the unwritten expiries applied. */
-  registrarsOf(worker: string): RegistrarState[] {
+  leasesOf(worker: string): RegistrarState[] {
     const namesReportedExpired = this.#unwrittenExpiries.get(worker) ?? [];
     return this.#database.registrars
       .of(worker)

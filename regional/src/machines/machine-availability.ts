@@ -7,7 +7,7 @@
  * - The process that registered the machine (its registrar) reports a failed check, or has let its lease expire.
  * - The row comes from a former host with the same worker name.
  *
- * None of these reasons changes the row. Every response therefore calls `about`, and sends the result along with the
+ * None of these reasons changes the row. Every response therefore calls `reasonsToAvoid`, and sends the result along with the
  * rows. Caches of responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
@@ -17,8 +17,8 @@ import {
   type DownWorkers,
   type MachineRow,
   NO_WORKER,
-  orderedExclusion,
-  type Out as ReasonsToAvoid,
+  administrativeExclusion,
+  type OutOfService as ReasonsToAvoid,
   type RegistrarState,
   type Unconfirmed,
   WHOLE_REGION,
@@ -67,7 +67,7 @@ export class MachineAvailability {
     this.#listForRouters = new ExcludedList(daemon.database, workers, this);
     workers.onChanged((changed) => {
       this.#listForRouters.invalidate();
-      for (const worker of changed) this.formerHosts.forget(worker);
+      for (const worker of changed) this.formerHosts.invalidate(worker);
       this.#notify(changed);
     });
     daemon.onEvent((event) => {
@@ -78,7 +78,7 @@ export class MachineAvailability {
   /**
    * Returns the reasons to avoid any of these machines. `columns` are the columns that hold a machine's worker name.
    */
-  about(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
+  reasonsToAvoid(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
     // Find the machines' workers. `hosts` lists the workers that are down. `reasons` lists the excluded and unconfirmed
     // workers, which `reportOnWorkers` looks up through the methods below.
     const { workers, hosts, reasons } = reportOnWorkers(machines, columns, this.#workers.down, this);
@@ -112,7 +112,7 @@ export class MachineAvailability {
 
   /** The exclusion that an operator or the host itself has requested: a drain, a shutdown or a removal. */
   requestedExclusionOf(worker: string): Exclusion | undefined {
-    return orderedExclusion(this.#database.orders.of(worker), this.#workers.nodesOf(worker));
+    return administrativeExclusion(this.#database.orders.of(worker), this.#workers.nodesOf(worker));
   }
 
   get isRegionDrained(): boolean {
@@ -126,12 +126,12 @@ export class MachineAvailability {
 
   // The registrars' leases.
 
-  registrarsOf(worker: string): RegistrarState[] {
-    return this.#leases.registrarsOf(worker);
+  leasesOf(worker: string): RegistrarState[] {
+    return this.#leases.leasesOf(worker);
   }
 
   /** Records the lease expiries that agents could not write to the database, for example on a full disk. */
-  noteLapses(leasesByNode: ReadonlyMap<string, readonly string[]>): void {
+  setUnwrittenExpiries(leasesByNode: ReadonlyMap<string, readonly string[]>): void {
     const changed = this.#leases.setUnwrittenExpiries(leasesByNode);
     if (changed.length > 0) this.#notify(changed);
   }
@@ -166,7 +166,7 @@ export class MachineAvailability {
     if (changed.length === 0) return;
     for (const worker of changed) {
       this.#leases.invalidate(worker);
-      this.formerHosts.forget(worker);
+      this.formerHosts.invalidate(worker);
     }
     // A region's drain and a Kubernetes cluster's lease belong to no single worker, so they can affect any app.
     const affectsAllApps = changed.includes(WHOLE_REGION) || changed.includes(NO_WORKER);

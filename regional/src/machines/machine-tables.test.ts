@@ -51,11 +51,11 @@ test("a schema that gains nothing but the comment changes lists, classes and cou
     machineCounts(database).get("w"),
   ];
   apply(database, PLAIN);
-  const { definition } = detail;
+  const { definitionVersion: definition } = detail;
   expect(seen()).toEqual([["vm", "ip"], ["parked", "web"], 3]);
   expect(apply(database, MARKED).warnings).toEqual([expect.stringContaining("ips are no longer machines")]);
   expect(seen()).toEqual([["vm"], ["web"], 1]);
-  expect(detail.definition).not.toBe(definition);
+  expect(detail.definitionVersion).not.toBe(definition);
   expect(() => apply(database, PLAIN)).toThrow("vms.@machines");
   apply(database, PLAIN, "vms.@machines");
   expect(database.apps.machineTables()).toEqual(["vms", "ips"]);

@@ -16,7 +16,7 @@ export interface Machines extends InstancePage, Unavailability {
 /** Reads the app's machines from every table of machines, started ones first. */
 export function machinesOf(
   database: ReplicatedDatabase,
-  availability: Pick<MachineAvailability, "about">,
+  availability: Pick<MachineAvailability, "reasonsToAvoid">,
   app: string,
   { limit, after }: { readonly limit: number; readonly after?: string | undefined },
 ): Machines {
@@ -24,7 +24,7 @@ export function machinesOf(
   const moves = movesOf(database, app);
   return {
     ...page,
-    ...availability.about(page.machines, workerColumns(database)),
+    ...availability.reasonsToAvoid(page.machines, workerColumns(database)),
     ...(Object.keys(moves).length === 0 ? {} : { moves }),
   };
 }
@@ -35,7 +35,7 @@ export function appsOn(database: ReplicatedDatabase, workers: readonly string[])
   const apps = database.apps.machineTables().flatMap((table) => {
     const worker = workerColumn(database, table);
     if (worker === undefined) return [];
-    const app = quoteName(database.apps.column(table) ?? "app");
+    const app = quoteName(database.apps.appColumn(table) ?? "app");
     const sql = `SELECT DISTINCT ${app} FROM ${quoteName(table)} WHERE ${quoteName(worker)} IN (${placeholders})`;
     return database.read(sql, workers).map(([name]) => String(name));
   });
@@ -48,5 +48,5 @@ export function workerColumns(database: ReplicatedDatabase): string[] {
 }
 
 export function workerColumn({ apps }: Pick<ReplicatedDatabase, "apps">, table: string): string | undefined {
-  return apps.worker(table, WORKER_COLUMN);
+  return apps.workerColumn(table, WORKER_COLUMN);
 }

@@ -34,7 +34,7 @@ export class OwnWrites {
    * This is always false while the disk is unwritable. Such an agent is stale without being isolated: its peers have
    * received its writes, and may have overwritten them since.
    */
-  has(app: string, id: string): boolean {
+  wasWrittenWhileStale(app: string, id: string): boolean {
     const { freshness, database } = this.#daemon;
     const { staleSinceMs } = freshness;
     if (staleSinceMs === undefined || database.refusesWrites) return false;
@@ -42,7 +42,7 @@ export class OwnWrites {
     if (atMs !== undefined) return atMs >= staleSinceMs;
     // A restart during the partition has emptied `#writtenMs`. In that case, ask the database whether the row is newer
     // than every write from other agents, which means that it was written here during the partition.
-    return staleSinceMs <= this.#startMs && database.workerRows.wasWrittenAlone(id);
+    return staleSinceMs <= this.#startMs && database.workerRows.wasChangedWhileIsolated(id);
   }
 }
 

@@ -61,7 +61,7 @@ export class RefreshSchedule {
     this.#ticks++;
     const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...down.values()].some(mayBecomeLongGone);
     // Keep refreshing while a host is in a grace period, or while the routers are being asked about it.
-    const mayChangeWithoutEvent = health.isWaiting;
+    const mayChangeWithoutEvent = health.mayChangeWithTime;
     if (this.#scope.hasChangedNodes || mayChangeWithoutEvent || isAgeCheckDue) this.#refresh();
   }
 }

@@ -2,22 +2,22 @@
 import { FRESH } from "@patina/daemon/testing";
 import type { AgentEvent } from "@patina/replication";
 import { must, type RowWrite, Rng, type SqlValue } from "@patina/base";
-import { defaultEndpointRules as rules, listMachines, type MachineRow, type Out } from "@patina/endpoints";
+import { defaultEndpointRules as rules, listMachines, type MachineRow, type OutOfService } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import type { RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { AppReader } from "./app-reader.js";
 import { listInstances } from "./instances.js";
-import { RegionParts } from "./region-parts.js";
+import { RegionAppStates } from "./region-parts.js";
 
 let region: RegionStore;
-let parts: RegionParts;
-let out: Out;
+let parts: RegionAppStates;
+let out: OutOfService;
 let listeners: ((event: AgentEvent) => void)[];
-const opened: RegionParts[] = [];
+const opened: RegionAppStates[] = [];
 
-function openParts(): RegionParts {
+function openParts(): RegionAppStates {
   const { database } = region;
   const daemon = {
     database,
@@ -26,8 +26,8 @@ function openParts(): RegionParts {
     members: () => [],
     onEvent: (listener: (event: AgentEvent) => void) => void listeners.push(listener),
   };
-  const vouching = { about: () => ({ hosts: { worker: {} }, out }), onChanged: () => undefined };
-  opened.push(new RegionParts({ daemon, appReader: new AppReader(database), availability: vouching, rules }));
+  const vouching = { reasonsToAvoid: () => ({ hosts: { worker: {} }, out }), onChanged: () => undefined };
+  opened.push(new RegionAppStates({ daemon, appReader: new AppReader(database), availability: vouching, rules }));
   return must(opened.at(-1), "the parts");
 }
 
@@ -109,11 +109,14 @@ test("an app of too many bytes keeps its endpoints, says what it lacks, and is w
   put("small", 1, () => ({ meta: "y".repeat(5000) }));
   const part = partOf("huge");
   expect([part.shortened, endpointsOf(part).length, JSON.stringify(part).length < 20_000]).toEqual([true, 30, true]);
-  expect([partOf("small").shortened, parts.fault]).toEqual([undefined, expect.stringContaining("huge (its rows lack")]);
+  expect([partOf("small").shortened, parts.oversizedAppsWarning]).toEqual([
+    undefined,
+    expect.stringContaining("huge (its rows lack"),
+  ]);
   const page = listInstances(region.database, "huge", 1000);
   expect([page.machines.length, page.leftOut, page.machines[0]?.["meta"]]).toEqual([10, 20, meta]);
   commit(Array.from({ length: 30 }, (_, n) => ({ table: "machines", values: { id: `huge-${n}` }, deleted: true })));
-  expect([partOf("huge").class, parts.fault]).toEqual([null, undefined]);
+  expect([partOf("huge").class, parts.oversizedAppsWarning]).toEqual([null, undefined]);
 });
 
 test("in a full region the heaviest app gives way to one that needs less", () => {
@@ -137,7 +140,7 @@ test("of 12,000 machines those stay that pass, and each tag has some", () => {
   out = { workers: { first: "drained" } };
   const part = partOf("big");
   expect([endpointsOf(part).length, part.left_out]).toEqual([2000, 2000]);
-  expect(parts.fault).toContain("big (2000 machines are left out)");
+  expect(parts.oversizedAppsWarning).toContain("big (2000 machines are left out)");
 });
 
 test("destroyed machines fill a list up to 1,000, and make no app incomplete", () => {

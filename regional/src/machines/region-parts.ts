@@ -9,20 +9,20 @@ import { truncateMachines, type EndpointRules, type MachineRow } from "@patina/e
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppChangeKind, type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
-import { AgingNotes, movesOf } from "../moves/notes.js";
+import { MoveNoteDeadlines, movesOf } from "../moves/notes.js";
 import type { AppReader } from "./app-reader.js";
 import { LateWorkers } from "./late-workers.js";
 import { appsOn, workerColumns } from "./machines.js";
 import { OversizedApps } from "./oversized-apps.js";
 import { WorkerAddresses } from "./worker-addresses.js";
 import { RowCache } from "./row-cache.js";
-import { ageMsOf as replicaLagMs } from "./staleness.js";
+import { catchUpLagMs as replicaLagMs } from "./staleness.js";
 import type { MachineAvailability } from "./machine-availability.js";
 
-export interface RegionPartsInputs {
+export interface RegionAppStatesInputs {
   readonly daemon: Pick<Daemon, "freshness" | "hasSynced" | "members" | "onEvent" | "database">;
   readonly appReader: Pick<AppReader, "app">;
-  readonly availability: Pick<MachineAvailability, "about" | "onChanged">;
+  readonly availability: Pick<MachineAvailability, "reasonsToAvoid" | "onChanged">;
   /** The endpoint rules, which decide which machines are kept when a list has to be truncated. */
   readonly rules: EndpointRules;
   /** The gossip address that this agent advertises to its region. */
@@ -32,13 +32,13 @@ export interface RegionPartsInputs {
 /** What listeners receive instead of an app's name when any app may have changed. */
 const ALL_APPS = undefined;
 
-export class RegionParts {
-  readonly #inputs: RegionPartsInputs;
+export class RegionAppStates {
+  readonly #inputs: RegionAppStatesInputs;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
   /**
    * The times at which the records of machines' moves between regions get too old. Apps then change without a write.
    */
-  readonly #moveDeadlines = new AgingNotes();
+  readonly #moveDeadlines = new MoveNoteDeadlines();
   /** The rows of the apps that have been read, within a memory budget. */
   readonly #rowCache: RowCache;
   /** The running workers whose latest writes have not reached this agent. */
@@ -54,7 +54,7 @@ export class RegionParts {
   #hadSynced = false;
   #stopTicking: Stop | undefined;
 
-  constructor(inputs: RegionPartsInputs) {
+  constructor(inputs: RegionAppStatesInputs) {
     const { daemon } = inputs;
     this.#inputs = inputs;
     this.#rowCache = new RowCache(daemon.database);
@@ -80,7 +80,7 @@ export class RegionParts {
     const { name, generation } = database.cluster; // The generation rises with each restore of the region.
     this.#startTrackingOnce();
     const { hasSynced } = daemon;
-    this.#moveDeadlines.watch(database, app); // `#tick` announces the app when one of its move records gets too old.
+    this.#moveDeadlines.recordNextDeadline(database, app); // `#tick` announces the app when one of its move records gets too old.
     // The placement's `class` says whether the app is serving or on standby here. An unknown app has no placement.
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
@@ -99,9 +99,9 @@ export class RegionParts {
     const { daemon, availability, rules } = this.#inputs;
     const { database } = daemon;
     // To fit a large app into memory, the cache may drop long values from its rows (`isShortened`), or omit machines.
-    const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.listed(app);
+    const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.currentRows(app);
     // The reasons to avoid some machines, such as a worker that is down or drained.
-    const unavailable = availability.about(cachedMachines, workerColumns(database));
+    const unavailable = availability.reasonsToAvoid(cachedMachines, workerColumns(database));
     // A reply has its own limit on the number of machines, which may omit further machines.
     const machines = truncateMachines(
       { instances: cachedMachines, ...unavailable },
@@ -146,7 +146,7 @@ export class RegionParts {
   }
 
   /** The text of the health warning `oversized-apps`, or undefined if all apps fit. */
-  get fault(): string | undefined {
+  get oversizedAppsWarning(): string | undefined {
     return this.#oversized.findingText;
   }
 
@@ -191,7 +191,7 @@ export class RegionParts {
       for (const app of new Set([row.app, row.appBefore])) {
         if (app === undefined) continue;
         apps.add(app);
-        this.#rowCache.note(app, row);
+        this.#rowCache.markRowChanged(app, row);
       }
     }
     if (rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) {
@@ -213,7 +213,7 @@ export class RegionParts {
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
     for (const app of this.#moveDeadlines.takeDue()) this.#notify(app);
     // Announce the shortened apps that may now fit into the memory budget, and the apps that no longer fit.
-    for (const app of this.#rowCache.takeDue()) {
+    for (const app of this.#rowCache.takeAppsToReread()) {
       this.#notify(app);
       this.#oversized.scheduleRecheck(app);
     }

@@ -1,5 +1,5 @@
 /**
- * Caches the rows of large apps. If one of an app's 5000 machines changes, `note` remembers its key, and the next call
+ * Caches the rows of large apps. If one of an app's 5000 machines changes, `markRowChanged` remembers its key, and the next call
  * of `listed` reads only that row from SQLite.
  *
  * The class also limits the memory of the routers, which keep copies of the rows that this agent serves. Very large
@@ -28,7 +28,7 @@ export class RowCache {
   }
 
   /** Returns the app's current rows, from the cache where possible. */
-  listed(app: string): ListedRows & { readonly isShortened: boolean } {
+  currentRows(app: string): ListedRows & { readonly isShortened: boolean } {
     this.#cached.clearIfSchemaChanged();
     const nowMs = monotonicMs();
     const cached = this.#refreshOrRead(app, nowMs);
@@ -52,7 +52,7 @@ export class RowCache {
    * largest apps lose their share, and are queued for shortening.
    */
   #chargeBudget(app: string, rows: AppRows): void {
-    this.#budget.setExcess(app, rows.excess);
+    this.#budget.setExcess(app, rows.bytesOverAllowance);
     while (this.#budget.isOverdrawn) {
       const { app: largestApp } = this.#budget.largest();
       this.forget(largestApp);
@@ -61,7 +61,7 @@ export class RowCache {
   }
 
   /** Records that a row has changed. Call it for every changed row, before anyone can read the app again. */
-  note(app: string, row: ChangedRow): void {
+  markRowChanged(app: string, row: ChangedRow): void {
     const cached = this.#cached.get(app);
     const needsFullRead = cached === undefined || cached.isFasterToReadInFull;
     // The next `listed` then reads the whole app, and charges its new size to the budget.
@@ -87,7 +87,7 @@ export class RowCache {
    * Returns the apps to read again: those that no longer fit into the budget, and the shortened apps that may fit now.
    * Also evicts idle apps. Call it every second.
    */
-  takeDue(): string[] {
+  takeAppsToReread(): string[] {
     const nowMs = monotonicMs();
     const noLongerFitting = this.#appsToShorten.splice(0);
     const mayFitNow: string[] = [];

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { expect, onTestFinished, test } from "vitest";
-import { silentNodesIn } from "./silent-nodes.js";
+import { openDownNodesFile } from "./silent-nodes.js";
 
 test("reads the silent.json that an agent of 00e4f0f2 wrote", () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-silent-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   writeFileSync(join(dir, "silent.json"), '["6f9379913d84fb4c5fd3aa07b5d69d4f"]');
   const daemon = { config: { node_dir: dir }, onStop: () => undefined } as unknown as Daemon;
-  expect(silentNodesIn(daemon).read()).toEqual(["6f9379913d84fb4c5fd3aa07b5d69d4f"]);
+  expect(openDownNodesFile(daemon).read()).toEqual(["6f9379913d84fb4c5fd3aa07b5d69d4f"]);
 });

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { BackgroundFile, readJsonFile } from "@patina/system";
 import { z } from "zod";
-import type { SilentNodes } from "./host-agent.js";
+import type { SavedDownNodes } from "./host-agent.js";
 
-export function silentNodesIn(daemon: Pick<Daemon, "config" | "log" | "onStop">): SilentNodes {
+export function openDownNodesFile(daemon: Pick<Daemon, "config" | "log" | "onStop">): SavedDownNodes {
   const path = join(daemon.config.node_dir, "silent.json");
   const file = new BackgroundFile(path, (err) => {
     if (err !== undefined) daemon.log.warn({ err }, "cannot save the list of unreachable members for the next start");
@@ -23,6 +23,6 @@ export function silentNodesIn(daemon: Pick<Daemon, "config" | "log" | "onStop">)
         return []; // Without the file, the agent can still ask the routers which hosts are running.
       }
     },
-    keep: (nodes) => file.write(JSON.stringify(nodes)),
+    save: (nodes) => file.write(JSON.stringify(nodes)),
   };
 }

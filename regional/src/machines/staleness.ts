@@ -1,6 +1,6 @@
 /**
  * Computes upper bounds on how far out of date this agent's replica is. Responses report the result as their age, so
- * that clients can decide whether to trust them. `ageMsOf` covers an agent that has not caught up with its peers, and
+ * that clients can decide whether to trust them. `catchUpLagMs` covers an agent that has not caught up with its peers, and
  * `staleMsOf` covers a running agent that has stopped receiving changes.
  */
 import { hlcToMs } from "@patina/base";
@@ -16,7 +16,7 @@ export interface AgeInputs extends Pick<Daemon, "hasSynced"> {
  * Returns 0 once the agent has caught up. Otherwise, as after downtime or when a newer process has taken over its node
  * id, returns the age of the newest change in the replica (`highWater`).
  */
-export function ageMsOf({ database, hasSynced }: AgeInputs): number {
+export function catchUpLagMs({ database, hasSynced }: AgeInputs): number {
   if (hasSynced) return 0;
   return Math.max(1, Math.ceil(systemNow().wallMs - hlcToMs(database.highWater())));
 }

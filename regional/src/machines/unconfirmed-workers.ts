@@ -3,9 +3,9 @@
  * connection is flapping. Its rows may then list machines that have already stopped. Such a worker is "unconfirmed",
  * and endpoint lists prefer the machines of other workers.
  *
- * This class gathers the facts about each peer, has `Confirmation` evaluate them, and passes the result on to lookups.
+ * This class gathers the facts about each peer, has `UnconfirmedWorkerDetector` evaluate them, and passes the result on to lookups.
  */
-import { Confirmation, type Peer, type Unconfirmed } from "@patina/endpoints";
+import { UnconfirmedWorkerDetector, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
 import type { MachineAvailability } from "./machine-availability.js";
 import type { Workers } from "./workers.js";
@@ -19,7 +19,7 @@ export class UnconfirmedWorkers {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
   readonly #availability: MachineAvailability;
-  readonly #confirmation = new Confirmation();
+  readonly #confirmation = new UnconfirmedWorkerDetector();
 
   constructor(daemon: Inputs, workers: Workers, availability: MachineAvailability) {
     this.#daemon = daemon;

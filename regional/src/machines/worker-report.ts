@@ -3,7 +3,14 @@
  * the column `worker` names `iad-1`, which is healthy, and `iad-2`, which is dead, `hosts` is
  * `{ worker: { "iad-2": "dead" } }`. Further `reasons`, such as a drain, are present only if they apply.
  */
-import type { DownWorkers, Exclusion, MachineRow, Out as Reasons, Unconfirmed, WorkersDown } from "@patina/endpoints";
+import type {
+  DownWorkers,
+  Exclusion,
+  MachineRow,
+  OutOfService as Reasons,
+  Unconfirmed,
+  WorkersDown,
+} from "@patina/endpoints";
 
 interface RegionStatus {
   readonly isRegionDrained: boolean;

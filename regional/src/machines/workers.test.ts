@@ -38,8 +38,8 @@ beforeEach(() => {
       members: () => members,
       onEvent: (listener) => void (onEvent = listener),
     },
-    { roll: () => undefined },
-    { read: () => [], keep: () => undefined },
+    { recentlySeenAgents: () => undefined },
+    { read: () => [], save: () => undefined },
   );
 });
 
@@ -56,13 +56,13 @@ test("an agent names its own worker once, and is neither ready nor writable befo
   );
   workers.start();
   expect(ownName.unreadyReasons).toEqual([expect.stringContaining("recording its worker's name")]);
-  expect(ownName.refusal?.code).toBe("not-ready");
+  expect(ownName.writeRefusalError?.code).toBe("not-ready");
   ownName.tick();
   await vi.waitFor(() => expect([...database.workers.all().values()]).toEqual([database.owners.self.worker]), 20_000);
   const { head } = database.holdings().get(database.origin) ?? { head: 0 };
   for (let second = 0; second < 3; second++) ownName.tick();
   expect(database.holdings().get(database.origin)?.head).toBe(head);
-  await expect.poll(() => [ownName.unreadyReasons, ownName.refusal]).toEqual([[], undefined]);
+  await expect.poll(() => [ownName.unreadyReasons, ownName.writeRefusalError]).toEqual([[], undefined]);
 });
 
 test("an agent that cannot record its worker's name becomes ready all the same", async () => {
@@ -87,7 +87,7 @@ test("machines of a worker that goes down are named until it returns, and only r
     ["a", "w-1"],
     ["b", "w-2"],
   ] as const) {
-    write(...database.workers.naming(node, worker));
+    write(...database.workers.buildNameWrites(node, worker));
   }
   const told: (readonly string[])[] = [];
   workers.onChanged((changed) => told.push(changed));

@@ -17,7 +17,7 @@ import {
   type WorkersDown,
 } from "@patina/endpoints";
 import { type AgentFactsSource, gatherAgentFacts } from "./agent-facts.js";
-import type { HostAgent, SilentNodes, RouterReports } from "./host-agent.js";
+import type { HostAgent, SavedDownNodes, RouterReports } from "./host-agent.js";
 import { isDistinctHost, olderNodesOf } from "./older-hosts.js";
 import { RefreshSchedule } from "./refresh-schedule.js";
 import { RefreshScope } from "./refresh-scope.js";
@@ -29,9 +29,9 @@ const LOGGED_MAX = 100;
 
 export class Workers {
   readonly #daemon: Inputs;
-  readonly #routerReports: Pick<RouterReports, "roll">;
+  readonly #routerReports: Pick<RouterReports, "recentlySeenAgents">;
   /** Remembers across restarts which nodes are certainly down. */
-  readonly #savedDownNodes: SilentNodes;
+  readonly #savedDownNodes: SavedDownNodes;
   /** Decides each node's state from the facts about its agent. */
   readonly #health: WorkerHealth;
   /** Selects the workers that a refresh covers. A region remembers all past workers, so unchanged ones are skipped. */
@@ -44,7 +44,11 @@ export class Workers {
   readonly #cutOffListeners = new Set<() => void>();
   #isReplaced = false;
 
-  constructor(daemon: Inputs, routerReports: Pick<RouterReports, "roll">, savedDownNodes: SilentNodes) {
+  constructor(
+    daemon: Inputs,
+    routerReports: Pick<RouterReports, "recentlySeenAgents">,
+    savedDownNodes: SavedDownNodes,
+  ) {
     this.#daemon = daemon;
     this.#routerReports = routerReports;
     this.#savedDownNodes = savedDownNodes;
@@ -93,11 +97,11 @@ export class Workers {
 
   /** Returns the workers that are down. Also saves the nodes that are certainly down, if that list has changed. */
   #findDownWorkers(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
-    const certainlyDownBefore = this.#health.surelySilent;
-    const agentsHeardByRouters = () => this.#routerReports.roll();
+    const certainlyDownBefore = this.#health.definitelyDownNodes;
+    const agentsHeardByRouters = () => this.#routerReports.recentlySeenAgents();
     const down = this.#health.evaluate(agents, nowMs, agentsHeardByRouters);
-    const certainlyDown = this.#health.surelySilent;
-    if (!isDeepStrictEqual(certainlyDownBefore, certainlyDown)) this.#savedDownNodes.keep(certainlyDown);
+    const certainlyDown = this.#health.definitelyDownNodes;
+    if (!isDeepStrictEqual(certainlyDownBefore, certainlyDown)) this.#savedDownNodes.save(certainlyDown);
     return down;
   }
 
@@ -174,7 +178,7 @@ export class Workers {
 
   /** The node of an older host that still holds this agent's worker name, if there is one. */
   get olderNameHolder(): string | undefined {
-    return this.#health.holderAmong(this.olderNodes);
+    return this.#health.nameHolderAmong(this.olderNodes);
   }
 
   /** Whether this host differs from the earlier hosts with its worker name, rather than being one with a new disk. */
@@ -193,7 +197,7 @@ export class Workers {
   }
 
   /** Calls the listener when `cutOffSinceMs` or `hasRollCall` changes. */
-  onCutOff(listener: () => void): void {
+  onCutOffChanged(listener: () => void): void {
     this.#cutOffListeners.add(listener);
   }
 }

@@ -42,7 +42,7 @@ export function addMoveRoutes(app: Hono, daemon: Daemon): void {
 
 function moveResponse({ database }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
   const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = readMachine(database, table, id);
-  const workerColumn = database.apps.worker(table, WORKER_COLUMN);
+  const workerColumn = database.apps.workerColumn(table, WORKER_COLUMN);
   const worker = workerColumn === undefined ? undefined : row?.[workerColumn];
   return {
     region,
@@ -57,7 +57,7 @@ function moveResponse({ database }: Daemon, table: string, id: string): GivenAns
     noted_at: notedMs,
     now: nowMs,
     worker_column: workerColumn,
-    app_column: database.apps.column(table),
+    app_column: database.apps.appColumn(table),
   };
 }
 

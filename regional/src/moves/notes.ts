@@ -30,11 +30,11 @@ export function movesOf({ moves }: MovesSource, app: string): Moves {
  * A note expires in stages: first some of its fields, and then the whole note. No write announces that, so this class
  * tracks when each app must be read again.
  */
-export class AgingNotes {
+export class MoveNoteDeadlines {
   readonly #untilMs = new Map<string, number>();
 
   /** Records when the app's notes will next change. Call it before reading the app. */
-  watch({ moves }: MovesSource, app: string): void {
+  recordNextDeadline({ moves }: MovesSource, app: string): void {
     const { wallMs } = systemNow();
     const untilMs = moves.of(app).reduce((ms, move) => Math.min(ms, noteUnchangedUntilMs(move, wallMs)), Infinity);
     if (untilMs < (this.#untilMs.get(app) ?? Infinity)) this.#untilMs.set(app, untilMs);

@@ -15,8 +15,8 @@ export type NotedStep = Exclude<Step, { kind: "take" }>;
 type AgentDatabase = Daemon["database"];
 
 export function assertMovable({ apps }: AgentDatabase, table: string): void {
-  const key = apps.key(table).join();
-  if (key === "id" && apps.column(table) !== undefined) return;
+  const key = apps.keyColumns(table).join();
+  if (key === "id" && apps.appColumn(table) !== undefined) return;
   throw new AppError("bad-request", `machines cannot move in table ${table}`, {
     hint: "Its primary key must be the column id, and a comment `-- @app COLUMN` above it must name the app's column.",
   });
@@ -67,7 +67,7 @@ function assertSafeLegacyStep(database: AgentDatabase, { kind, table, id, note }
 
 /** The app that a row belongs to, or an empty string if it names none. */
 export function appOf({ apps }: AgentDatabase, table: string, values: Readonly<Record<string, unknown>>): string {
-  const appValue = values[apps.column(table) ?? ""];
+  const appValue = values[apps.appColumn(table) ?? ""];
   return typeof appValue === "string" || typeof appValue === "number" || typeof appValue === "bigint"
     ? String(appValue)
     : "";

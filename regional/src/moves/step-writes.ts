@@ -22,7 +22,7 @@ export function stepWrites(database: AgentDatabase, step: Step, machine: Machine
   const { table, id } = step;
   assertSameId(step);
   const stored = database.readObject(table, { id });
-  const workerColumn = database.apps.worker(table, WORKER_COLUMN);
+  const workerColumn = database.apps.workerColumn(table, WORKER_COLUMN);
   const onThisWorker = workerColumn === undefined ? {} : { [workerColumn]: database.owners.self.worker };
 
   // A move within the region gives the row to this worker, and needs no note.
@@ -56,13 +56,13 @@ function writeIfUnchanged(table: string, stored: StoredRow, values: RowWrite["va
 /** Stores the step's note, and deletes some that have expired. */
 function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
   const { wallMs: atMs } = systemNow();
-  const noteWrite = moves.writing({ table, id, app, atMs, note: note as MoveNote });
+  const noteWrite = moves.buildWrite({ table, id, app, atMs, note: note as MoveNote });
   // `seen` is the version tag of the note that the command has read, or null if there was none.
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
   const expiredNoteDeletions = moves
     .all()
     .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table))
     .slice(0, EXPIRED_NOTES_MAX)
-    .map((move) => moves.forgetting(move));
+    .map((move) => moves.buildDeletion(move));
   return [{ ...noteWrite, condition }, ...expiredNoteDeletions];
 }

@@ -4,13 +4,13 @@
  */
 import type { EndpointRules } from "@patina/endpoints";
 import {
-  isWhole,
+  hasAllMachineData,
   type KnownApp,
   nearestFirst,
   type PlacedRegion,
   type Placement,
-  type Question,
-  withAtMost,
+  type EndpointSelection,
+  withAtMostMachines,
   withEndpoints,
 } from "@patina/placement";
 import type { View } from "@patina/view";
@@ -38,13 +38,13 @@ export function buildPlacement(
   app: string,
   foundIn: readonly PlacedRegion[],
   coverage: Coverage,
-  { near, regions: requestedRegions }: Pick<Question, "near" | "regions"> = {},
+  { near, regions: requestedRegions }: Pick<EndpointSelection, "near" | "regions"> = {},
 ): Placement {
   const { missing, expectsNoOtherRegion } = coverage;
   const ordered = nearestFirst(foundIn, near ?? ownRegion, (it) => view.regions.get(it));
-  const regions = ordered.map((it) => withAtMost(it, INSTANCES_MAX, rules));
+  const regions = ordered.map((it) => withAtMostMachines(it, INSTANCES_MAX, rules));
   // A region is not whole if some of its machines or values were left out, for example by the limit above.
-  const complete = coverage.complete && regions.every(isWhole);
+  const complete = coverage.complete && regions.every(hasAllMachineData);
   const resultIfEmpty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : resultIfEmpty;
   const placement = { app, result, complete, regions, missing } as const;

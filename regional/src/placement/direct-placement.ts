@@ -6,7 +6,7 @@
 import type { DirectAnswer, DirectRoute } from "@patina/api";
 import { PLACEMENT_STATUS } from "@patina/view-io";
 import { LRUCache } from "lru-cache";
-import type { RegionParts } from "../machines/region-parts.js";
+import type { RegionAppStates } from "../machines/region-parts.js";
 import type { PlacementFinder } from "./placement.js";
 
 /** The size of the cache. The least recently used responses are evicted first. */
@@ -19,7 +19,7 @@ const ENTRY_BYTES = 300;
  */
 const PLAIN_PLACEMENT_URL = /^\/v1\/apps\/(\w[\w.-]*)\/placement(?:\?near=[a-z][a-z0-9-]*)?$/;
 
-export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts, "onChanged">): DirectRoute {
+export function directPlacement(finder: PlacementFinder, parts: Pick<RegionAppStates, "onChanged">): DirectRoute {
   const byApp = new LRUCache<string, DirectAnswer>({
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: ({ bytes }) => bytes + ENTRY_BYTES,
@@ -27,7 +27,7 @@ export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts
   parts.onChanged((app) => (app === undefined ? byApp.clear() : byApp.delete(app)));
   return (url) => {
     const app = PLAIN_PLACEMENT_URL.exec(url)?.[1];
-    if (app === undefined || !finder.isCurrent) return undefined;
+    if (app === undefined || !finder.mayReuseResponses) return undefined;
     const cached = byApp.get(app);
     if (cached !== undefined) return cached;
     const placement = finder.cacheablePlacement(app);

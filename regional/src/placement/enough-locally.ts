@@ -5,7 +5,7 @@
  */
 import { listMachines } from "@patina/endpoints";
 import type { Placement } from "@patina/placement";
-import { settled as untilLoaded } from "@patina/view-io";
+import { snapshotWhenLoaded as untilLoaded } from "@patina/view-io";
 import type { PlacementContext } from "./build-placement.js";
 import type { KnownRegions } from "./known-regions.js";
 

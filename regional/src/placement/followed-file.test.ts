@@ -37,9 +37,9 @@ function startWorker() {
       missing: [],
       short: true,
     };
-    view.peek("large", "endpoints");
-    mirror.confirm(monotonicMs(), { generation: 0, lag_ms: 0 });
-    mirror.take({ app: "large", part }, monotonicMs());
+    view.subscribeAndRead("large", "endpoints");
+    mirror.recordPingResponse(monotonicMs(), { generation: 0, lag_ms: 0 });
+    mirror.storeReply({ app: "large", part }, monotonicMs());
     return part;
   };
   return { file, mirror, take };
@@ -70,7 +70,7 @@ test("a change is appended, and the next start has it", async () => {
   const part = await saveChanged();
   expect(patchesInFile().map(({ length }) => length < 200)).toEqual([true, true]);
   const { file, mirror } = startWorker();
-  expect([mirror.get("large")?.part, mirror.follows("large", false)]).toEqual([part, true]);
+  expect([mirror.get("large")?.part, mirror.isSubscribed("large", false)]).toEqual([part, true]);
   file.close();
 });
 
@@ -81,6 +81,6 @@ test("patches do not apply to a state that an agent of 0.2.0 has written meanwhi
     db.prepare("REPLACE INTO apps VALUES ('large', ?, ?, NULL)").run(JSON.stringify(part), Date.now() + 1),
   );
   const { file, mirror } = startWorker();
-  expect([mirror.get("large")?.part, mirror.follows("large", true)]).toEqual([part, true]);
+  expect([mirror.get("large")?.part, mirror.isSubscribed("large", true)]).toEqual([part, true]);
   file.close();
 });

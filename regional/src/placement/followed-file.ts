@@ -37,7 +37,7 @@ export interface FollowedFileOptions {
   /** How long an app's machines remain usable without contact to a router. */
   readonly keepMs: number;
   /** Flushes a database's write-ahead log on another thread, so that the log starts again from its beginning. */
-  readonly restartLog: Daemon["restartLogOf"];
+  readonly restartLog: Daemon["restartWalOf"];
 }
 
 export class FollowedFile {
@@ -95,7 +95,7 @@ export class FollowedFile {
    * Waits until the other thread has finished with the write-ahead log. Await this before `close`. Otherwise the last
    * save could fail, and a failed save deletes the file.
    */
-  async settled(): Promise<void> {
+  async waitForLogRestart(): Promise<void> {
     await this.#logRestarter.inProgress;
   }
 

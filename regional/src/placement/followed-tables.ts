@@ -128,7 +128,7 @@ export function readRegions(db: Database): KnownPlace[] {
   return JSON.parse(regions ?? "[]") as KnownPlace[];
 }
 
-export function writeContact(
+export function saveContactTimeAndRegions(
   db: Database,
   contactMs: number,
   regions: readonly { readonly region: string; readonly location: KnownPlace["location"] }[],

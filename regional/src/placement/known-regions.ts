@@ -7,7 +7,7 @@
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { PlacedRegion, ResolveOptions } from "@patina/placement";
-import type { Need, AppSnapshot, View, WorkerSource } from "@patina/view";
+import type { DetailLevel, AppSnapshot, View, WorkerSource } from "@patina/view";
 import { asLastKnown, asReadThroughRouter, asStillUpdated, withPresentAge } from "./region-labels.js";
 
 export interface KnownRegionsOptions {
@@ -17,7 +17,7 @@ export interface KnownRegionsOptions {
   readonly staleMs: () => number;
   readonly view: View;
   /** Reads an app in this worker's region. */
-  readonly source: Pick<WorkerSource, "own">;
+  readonly source: Pick<WorkerSource, "ownRegionState">;
 }
 
 export class KnownRegions {
@@ -33,10 +33,10 @@ export class KnownRegions {
    * Subscribes to the app, so that the app stays known while the routers are down. Returns the cached snapshot, or
    * undefined if the name is invalid or the view is full. `need` says how much to cache, by default whole rows.
    */
-  subscribe(app: string, need: Need = "rows"): AppSnapshot | undefined {
+  subscribe(app: string, need: DetailLevel = "rows"): AppSnapshot | undefined {
     try {
-      // `peek` subscribes, and returns what is cached so far without waiting.
-      return appNameProblem(app) === undefined ? this.#options.view.peek(app, need) : undefined;
+      // `subscribeAndRead` subscribes, and returns what is cached so far without waiting.
+      return appNameProblem(app) === undefined ? this.#options.view.subscribeAndRead(app, need) : undefined;
     } catch (thrown) {
       if (asAppError(thrown).code !== "too-many") throw thrown;
       return undefined;
@@ -45,7 +45,7 @@ export class KnownRegions {
 
   /** Returns the app's machines in this worker's region, or undefined if the app is not found here. */
   inOwnRegion(app: string): PlacedRegion | undefined {
-    const { here, liveAge: routerLagAt } = this.#options.source.own(app, "rows");
+    const { here, liveAge: routerLagAt } = this.#options.source.ownRegionState(app, "rows");
     if (here === undefined) return undefined;
     // A worker whose replica is stale reads even its own region through a router. Only then is `routerLagAt` set.
     const cameThroughRouter = routerLagAt !== undefined;
@@ -53,7 +53,7 @@ export class KnownRegions {
   }
 
   /** Returns the snapshot's regions, or undefined if the snapshot is incomplete or the client's options rule it out. */
-  cached(snapshot: AppSnapshot, options: ResolveOptions): PlacedRegion[] | undefined {
+  cachedIfAcceptable(snapshot: AppSnapshot, options: ResolveOptions): PlacedRegion[] | undefined {
     if (!snapshot.placement.complete || needsRouter(options)) return undefined;
     // A client must opt in to the cache with `max_age`. The snapshot counts as at least 1 ms old, so it is always too
     // old for the default `max_age` of 0.

@@ -21,7 +21,7 @@ export function loadSavedApps(
   for (const { app, part, arrivedMs, staleSinceMs } of tables.read(db)) {
     // A `short` part has only the columns that endpoints need.
     const hasAllColumns = part.short !== true;
-    source.link.follow(app, hasAllColumns, {
+    source.link.subscribe(app, hasAllColumns, {
       part,
       atMs: toMonotonic(arrivedMs),
       staleSinceMs: toMonotonic(staleSinceMs),

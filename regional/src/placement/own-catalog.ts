@@ -7,7 +7,7 @@ import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
-import { settled, systemClock as clock } from "@patina/view-io";
+import { snapshotWhenLoaded, systemClock as clock } from "@patina/view-io";
 import {
   columnsOf,
   connectLocally,
@@ -74,5 +74,5 @@ function subscribeInOwnRegion(view: View, app: string): Promise<unknown> | undef
     if (asAppError(thrown).code !== "too-many") throw thrown;
     return undefined;
   }
-  return settled(view, app, "own").catch(() => undefined);
+  return snapshotWhenLoaded(view, app, "own").catch(() => undefined);
 }

@@ -7,7 +7,7 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { connectToRouters, systemClock } from "@patina/view-io";
 import { defaultViewConfig, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
-import { RegionParts } from "../machines/region-parts.js";
+import { RegionAppStates } from "../machines/region-parts.js";
 import { AppReader } from "../machines/app-reader.js";
 import { PlacementFinder } from "./placement.js";
 import { openRegionStore } from "../testing/region-store.js";
@@ -30,10 +30,10 @@ const { database, write, close } = openRegionStore();
 afterAll(close);
 write({ table: "machines", values: { id: "m1", app: "here", state: "started", address: "10.0.0.1:80" } });
 const daemon = { database, hasSynced: true, freshness: FRESH, members: () => [], onEvent: () => undefined };
-const parts = new RegionParts({
+const parts = new RegionAppStates({
   daemon,
   appReader: new AppReader(database),
-  availability: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+  availability: { reasonsToAvoid: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
   rules,
 });
 afterAll(() => parts.close());

@@ -5,9 +5,9 @@
  */
 import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
 import { monotonicMs } from "@patina/system";
-import { ALL_OTHERS, placedHere, type WorkerSource } from "@patina/view";
-import { resolveOptions, settled as untilLoaded } from "@patina/view-io";
-import type { RegionParts } from "../machines/region-parts.js";
+import { ALL_OTHERS, toPlacedRegion, type WorkerSource } from "@patina/view";
+import { parseResolveOptions, snapshotWhenLoaded as untilLoaded } from "@patina/view-io";
+import type { RegionAppStates } from "../machines/region-parts.js";
 import { askRouters } from "./ask-routers.js";
 import { buildPlacement, type PlacementContext } from "./build-placement.js";
 import { correctRouterResponse, type OutageStatus } from "./correct-router.js";
@@ -25,9 +25,9 @@ export interface PlacementRequest {
 
 export interface PlacementFinderOptions extends KnownRegionsOptions, PlacementContext {
   /** Reads an app's state (`part`) from this worker's replica. */
-  readonly parts: Pick<RegionParts, "replyOf" | "hasSynced">;
-  /** Supplies the connection to a router (`link`), this region's apps (`own`), and its outage status (`ownContact`). */
-  readonly source: Pick<WorkerSource, "link" | "own" | "ownContact" | "whyNoRouter">;
+  readonly parts: Pick<RegionAppStates, "replyOf" | "hasSynced">;
+  /** Supplies the connection to a router (`link`), this region's apps (`own`), and its outage status (`ownOutageLabels`). */
+  readonly source: Pick<WorkerSource, "link" | "ownRegionState" | "ownOutageLabels" | "whyNoRouter">;
   /** Whether this region is known to be the only one, in a fleet without routers. */
   readonly isWholeFleet: () => boolean;
   /** Called when no router has responded. */
@@ -78,7 +78,7 @@ export class PlacementFinder {
     if (cached !== undefined) return cached;
 
     // 3. A router. Skip the request if the routers are known to be unresponsive, because it would only time out.
-    const answer = link.isSilent ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
+    const answer = link.isTimingOut ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
     const hasRouterResponded = "result" in answer;
     if (hasRouterResponded) {
       // The worker fills in what it knows better: its own region, and cached regions that the router cannot reach.
@@ -93,7 +93,7 @@ export class PlacementFinder {
   /** Builds the response in a fleet without routers, where this region is the only one. */
   #findInSingleRegionFleet(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
-    const { regions, missing } = selectOnlyRegion(region, source.own(app, "rows"), options);
+    const { regions, missing } = selectOnlyRegion(region, source.ownRegionState(app, "rows"), options);
     // With `?wait=`, a client asks to see a certain write. The HTTP route waits for the write, and removes `wait` from
     // the query once the write has arrived. If `wait` is still set, this region therefore lacks the write.
     const lacksWrite = options.wait !== undefined;
@@ -116,13 +116,13 @@ export class PlacementFinder {
   get #ownRegionStatus(): OutageStatus {
     const { source } = this.#options;
     const reachesRouter = source.link.failure === undefined;
-    return source.ownContact(reachesRouter);
+    return source.ownOutageLabels(reachesRouter);
   }
 
   #subscribeAndReadCache(app: string, options: ResolveOptions): Placement | undefined {
     const cachedApp = this.#knownRegions.subscribe(app);
     if (cachedApp === undefined) return undefined;
-    const regions = this.#knownRegions.cached(cachedApp, options);
+    const regions = this.#knownRegions.cachedIfAcceptable(cachedApp, options);
     if (regions === undefined) return undefined;
     const coverage = { complete: true, missing: [] };
     return buildPlacement(this.#options, cachedApp.placement.app, regions, coverage, { near: options.near });
@@ -144,7 +144,7 @@ export class PlacementFinder {
   // route when reuse is safe.
 
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
-  get isCurrent(): boolean {
+  get mayReuseResponses(): boolean {
     return (
       this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && this.#ownRegionStatus.contact === undefined
     );
@@ -152,13 +152,13 @@ export class PlacementFinder {
 
   /**
    * Returns the response that `find` would give from this region alone, or undefined if that response cannot be reused.
-   * The response stays valid until the app or `isWholeFleet` changes, or `isCurrent` becomes false.
+   * The response stays valid until the app or `isWholeFleet` changes, or `mayReuseResponses` becomes false.
    */
   cacheablePlacement(app: string): Placement | undefined {
     const { region, parts, isWholeFleet } = this.#options;
     const { part } = parts.replyOf(app);
     const replicaStaleMs = 0;
-    const here = part && placedHere(region, part, replicaStaleMs);
+    const here = part && toPlacedRegion(region, part, replicaStaleMs);
     // A reused response must not change with time. An age above 0 would grow, and records of moves would expire.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
     const localPlacement = buildPlacement(this.#options, app, [here], { complete: isWholeFleet(), missing: [] });
@@ -167,5 +167,5 @@ export class PlacementFinder {
 }
 
 function parseOptions(query: URLSearchParams): ResolveOptions {
-  return resolveOptions((name) => query.get(name) ?? undefined);
+  return parseResolveOptions((name) => query.get(name) ?? undefined);
 }

@@ -32,7 +32,7 @@ export class WriteWaiter {
    * Returns true once this agent has the write, and false at once for a write of another region. Throws `not-ready`
    * after the deadline, and `too-many`.
    */
-  async until({ origin, version }: Token, withinMs: number): Promise<boolean> {
+  async waitForWrite({ origin, version }: Token, withinMs: number): Promise<boolean> {
     if (!this.#isOurs(origin)) return false;
     if (this.#waiters >= WAITERS_MAX) {
       throw new AppError("too-many", `${WAITERS_MAX} readers are waiting`, { hint: "Ask another agent." });

@@ -7,7 +7,7 @@ import { systemClock as clock } from "@patina/view-io";
 import { type AppReply, defaultViewConfig as viewConfig, Feed, type RegionPart, type WorkerSource } from "@patina/view";
 import { appNames } from "../machines/app-list.js";
 import type { AppReader } from "../machines/app-reader.js";
-import type { RegionParts } from "../machines/region-parts.js";
+import type { RegionAppStates } from "../machines/region-parts.js";
 import { staleMsOf } from "../machines/staleness.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
@@ -25,7 +25,7 @@ interface RouterFeedInputs {
  */
 export function openRouterFeed(
   { daemon, appReader, workers, availability }: RouterFeedInputs,
-  parts: RegionParts,
+  parts: RegionAppStates,
   waiting: WriteWaiter,
 ): Feed {
   const { generation } = daemon.database.cluster;
@@ -56,7 +56,7 @@ export function openRouterFeed(
       // up, so it sends its old list, which is better than no response.
       apps: () => (parts.hasSynced() || daemon.database.refusesWrites ? appNames(daemon, appReader) : undefined),
       // A token identifies a client's write. This waits until the replica has that write.
-      wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
+      wait: async (token, withinMs) => waiting.waitForWrite(parseToken(token), withinMs),
     },
   });
   parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
@@ -69,7 +69,7 @@ export function openRouterFeed(
  * stale, for example if the gossip port is blocked. The feed then serves copies that `borrowed` fetches through a
  * router from another agent of the region.
  */
-export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
+export function openWatchFeed(parts: RegionAppStates, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined; // Send nothing until the relayed copy arrives.
     const fromReplica = parts.replyOf(app);

@@ -7,7 +7,7 @@
  *   stale   cached, and the updates have stopped
  */
 import type { PlacedRegion } from "@patina/placement";
-import { aged, type AppSnapshot } from "@patina/view";
+import { withAddedAge, type AppSnapshot } from "@patina/view";
 
 /** Labels a cached region that still gets updates. The region's age is the delay of those updates. */
 export function asStillUpdated(region: PlacedRegion, updateLagMs: number): PlacedRegion {
@@ -31,5 +31,5 @@ export function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: 
 
 /** Updates a region's age: 5 s in a snapshot built 2 s ago becomes 7 s. A current region keeps the age 0. */
 export function withPresentAge(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number): PlacedRegion {
-  return aged(region, nowMs - snapshot.madeMs);
+  return withAddedAge(region, nowMs - snapshot.madeMs);
 }

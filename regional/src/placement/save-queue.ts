@@ -6,7 +6,12 @@
 import type { Database } from "@patina/sqlite";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { FleetPart, WorkerSource } from "@patina/view";
-import { type FollowedTables, prepareStatements, type Statements, writeContact } from "./followed-tables.js";
+import {
+  type FollowedTables,
+  prepareStatements,
+  type Statements,
+  saveContactTimeAndRegions,
+} from "./followed-tables.js";
 
 export class SaveQueue {
   readonly #source: WorkerSource;
@@ -61,7 +66,7 @@ export class SaveQueue {
       this.#drainUntil(untilMs, (app) => this.#writeOrRemoveApp(app, statements, toWallMs));
       // Advance the file's time only when all changes are saved, or an unsaved app would look current after a crash.
       if (this.#unsaved.size === 0) this.#fileCurrentAtMs = this.#allAppsCurrentAtMs();
-      writeContact(db, toWallMs(this.#fileCurrentAtMs), locations);
+      saveContactTimeAndRegions(db, toWallMs(this.#fileCurrentAtMs), locations);
     })();
   }
 

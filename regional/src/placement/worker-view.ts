@@ -12,7 +12,7 @@ import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
 import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
-import { watchView } from "@patina/telemetry";
+import { addViewMetrics } from "@patina/telemetry";
 import {
   defaultViewConfig as viewConfig,
   type Feed,
@@ -24,7 +24,7 @@ import {
 import type { AppReader } from "../machines/app-reader.js";
 import { OwnWrites } from "../machines/own-writes.js";
 import { PeerProbe } from "../machines/peer-probe.js";
-import { RegionParts } from "../machines/region-parts.js";
+import { RegionAppStates } from "../machines/region-parts.js";
 import { staleMsOf } from "../machines/staleness.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
@@ -49,7 +49,7 @@ export interface WorkerViewOptions {
 
 export interface WorkerView {
   /** Reads each app's state in this region from the replica. */
-  readonly parts: RegionParts;
+  readonly parts: RegionAppStates;
   /** Lets a lookup wait until the replica has the client's own write. */
   readonly waiting: WriteWaiter;
   /** The feed to which routers subscribe. */
@@ -74,7 +74,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 
   // Read this region's apps from the replica, and offer them to the routers.
   const { address, advertise = address } = daemon.config.gossip;
-  const parts = new RegionParts({ ...options, ownAddress: advertise });
+  const parts = new RegionAppStates({ ...options, ownAddress: advertise });
   const waiting = new WriteWaiter(daemon);
   const feed = openRouterFeed(options, parts, waiting);
   // While gossip fails, the probe tries the peers' HTTP ports, to tell a blocked gossip port from a broken network.
@@ -86,12 +86,12 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     viewConfig,
     linkConfig: routerLinkConfig,
     connect: connectToRouters,
-    routers: () => routers.inOrder(daemon.nodeId),
+    routers: () => routers.urlsInOrderFor(daemon.nodeId),
     own: ownRegion(options, parts, probe),
     rules,
     keepMs,
     // These gauges are read only when metrics are scraped, by which time `view` and `watches` below exist.
-    onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
+    onUpdate: addViewMetrics(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   reportProblems(options, source, parts, probe);
 
@@ -102,7 +102,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const watchFeed = openWatchFeed(parts, source, daemon.database.cluster.generation);
 
   daemon.onStop(async () => {
-    await file.settled();
+    await file.waitForLogRestart();
     for (const component of [watchFeed, watches, file, view, source, parts]) component.close();
   });
   const catalog = ownCatalog({ daemon, rules, feed, source, view });
@@ -110,27 +110,32 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 }
 
 /** Notes failures of the link to the routers, and registers the warnings for `patina status`. */
-function reportProblems(options: WorkerViewOptions, source: WorkerSource, parts: RegionParts, probe: PeerProbe): void {
+function reportProblems(
+  options: WorkerViewOptions,
+  source: WorkerSource,
+  parts: RegionAppStates,
+  probe: PeerProbe,
+): void {
   const { daemon, routers, workers } = options;
   source.link.onStatusChange(() => {
     if (source.link.failure !== undefined) routers.noteFailure();
   });
   watchUnreachableRouters(daemon, routers, source);
-  daemon.watchFinding("oversized-apps", () => parts.fault);
+  daemon.watchFinding("oversized-apps", () => parts.oversizedAppsWarning);
   watchIsolation(daemon, workers, source, probe);
 }
 
 /** Saves the other regions' machines in SQLite, so that a restarted worker can serve them even without a router. */
 function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSource, view: View): FollowedFile {
   // The daemon flushes the file's write-ahead log on another thread.
-  const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
+  const restartLog = async (path: string): Promise<void> => daemon.restartWalOf(path);
   return new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
 }
 
 /** Gives `WorkerSource` this region's apps, and the facts from which it decides whether to rely on the replica. */
 function ownRegion(
   { daemon, appReader, workers, routers }: WorkerViewOptions,
-  parts: RegionParts,
+  parts: RegionAppStates,
   probe: PeerProbe,
 ): OwnRegion {
   // DNS ignores case, so `names` finds the real spellings of a lower-case name, such as `Shop` for `shop`.
@@ -147,7 +152,7 @@ function ownRegion(
     isWholeFleet: () => routers.isWholeFleet,
 
     // Whether this agent wrote the machine while its replica was stale, so that a router's data may lack the write.
-    hasWritten: (app, id) => writes.has(app, id),
+    hasWritten: (app, id) => writes.wasWrittenWhileStale(app, id),
     replyOf: (app) => parts.replyOf(app), // The app's state in the replica.
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
@@ -160,7 +165,7 @@ function ownRegion(
 
     onChanged: (listener) => {
       // A change in the facts above can affect every app.
-      workers.onCutOff(() => listener(ALL_APPS));
+      workers.onCutOffChanged(() => listener(ALL_APPS));
       routers.onWholeFleetChanged(() => listener(ALL_APPS));
       probe.onChanged(() => listener(ALL_APPS));
       daemon.onEvent((event) => {

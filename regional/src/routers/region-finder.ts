@@ -42,7 +42,7 @@ const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self
 /** Whether gossip has the member as alive or suspected. */
 const mayBeRunning = (state: string | undefined): boolean => isUpFor("presence", state);
 
-export class RegionFinder implements RouterReports {
+export class PeerFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
   /** Compares the last heartbeat with this agent's members, and keeps the conclusions. */
@@ -63,7 +63,7 @@ export class RegionFinder implements RouterReports {
 
   /** Whether this agent started empty, and no router has yet ruled out that the region already runs without it. */
   get #mightDuplicateRegion(): boolean {
-    return this.#otherAgents.isUnproven;
+    return this.#otherAgents.mayHaveToJoin;
   }
 
   /** Whether this agent started empty, and must join an unknown peer that a router has listed. */
@@ -82,7 +82,7 @@ export class RegionFinder implements RouterReports {
       const isOrWasLive = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
       if (!isOrWasLive) return;
       const api = usableApi(event.member.meta.api);
-      if (api !== undefined) this.#otherAgents.noteMet(api, systemNow().monotonicMs);
+      if (api !== undefined) this.#otherAgents.recordContact(api, systemNow().monotonicMs);
     });
     if (this.#mightDuplicateRegion) await this.#askRouters();
     void this.#pollUntilStopped();
@@ -101,7 +101,7 @@ export class RegionFinder implements RouterReports {
   /** True if the routers confirm that nobody is publishing from behind a partition, or if there are no routers. */
   isUndivided(): boolean {
     this.#isEarlyPollRequested = true;
-    const hasRouters = this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
+    const hasRouters = this.#routers.urlsInOrderFor(this.#daemon.database.cluster.name).length > 0;
     return !hasRouters || this.#otherAgents.isUndivided(systemNow().monotonicMs);
   }
 
@@ -109,7 +109,7 @@ export class RegionFinder implements RouterReports {
    * Returns the roll call, which tells an agent that reaches less than half of its region which hosts still run.
    * Undefined if no router has responded, or if too many agents would be polling for the roll call.
    */
-  roll(): Roll | undefined {
+  recentlySeenAgents(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
     this.#isEarlyPollRequested = true;
     return this.#rollCalls.at(systemNow().monotonicMs);
@@ -140,7 +140,7 @@ export class RegionFinder implements RouterReports {
   /** Asks all routers, and processes the first response. Returns an error only if no router responds. */
   async #askRouters(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.database.cluster;
-    const asking = this.#routers.inOrder(name).map(async (api) => {
+    const asking = this.#routers.urlsInOrderFor(name).map(async (api) => {
       const response = await this.#ask(api, API.listRegions, regionsDocument);
       this.#rollCalls.note(api, response.roll, systemNow().monotonicMs);
       return response;
@@ -188,7 +188,8 @@ export class RegionFinder implements RouterReports {
     if (isNewAgent && hasSeeds) return;
     // After a failure, the next poll tries another peer.
     const peer = await this.#ask(api, API.listMembers, membersDocument).catch(() => undefined);
-    if (peer?.cluster.name === database.cluster.name && !this.#stopped.signal.aborted) joining.call(peer.self.address);
+    if (peer?.cluster.name === database.cluster.name && !this.#stopped.signal.aborted)
+      joining.contactAddress(peer.self.address);
   }
 
   /** Returns the URLs of this agent and its live peers. */

@@ -13,7 +13,7 @@ import { afterAnswers, type RouterList, routersInOrder, withRouters } from "@pat
 import { BackgroundFile, everySecondsWithoutOverlap, newSeed, systemNow } from "@patina/system";
 import { askPeerForRouters, askRoutersForMembers } from "./router-queries.js";
 import { listAtStart, readSavedList } from "./saved-routers.js";
-import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
+import { startStandaloneChecks, type StandaloneCheckOptions } from "./standalone.js";
 
 /** The shortest pause between two rounds of requests. */
 const PAUSE_MIN_SECONDS = 5;
@@ -43,7 +43,7 @@ export class Routers {
   }
 
   /** The routers' URLs in order of preference. Callers that pass the same key get the same order. */
-  inOrder(key: string): string[] {
+  urlsInOrderFor(key: string): string[] {
     return routersInOrder(this.#list, key);
   }
 
@@ -160,13 +160,13 @@ export class Routers {
       if (this.isStandalone || hasWarned) return;
       hasWarned = true;
       agent.log.warn(
-        { routers: this.inOrder("") },
+        { routers: this.urlsInOrderFor("") },
         "global.standalone no longer applies, because the fleet has routers. Install a new join bundle, or replace that key with global.apis. If the routers are gone for good, stop all workers and delete their routers.json",
       );
     };
     warn();
     this.onChanged(warn);
-    checkStandalone({
+    startStandaloneChecks({
       agent,
       isStandalone: () => this.isStandalone && !this.#stopped.signal.aborted,
       learnFrom: async (api) => this.#learnFrom(api),

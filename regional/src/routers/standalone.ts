@@ -31,7 +31,7 @@ export interface StandaloneCheckOptions {
 }
 
 /** Starts the checks, which run until the agent stops. */
-export function checkStandalone(options: StandaloneCheckOptions): void {
+export function startStandaloneChecks(options: StandaloneCheckOptions): void {
   const { agent } = options;
   const check = new StandaloneCheck(options);
   agent.onEvent(({ kind }) => {

@@ -70,7 +70,7 @@ export class Adoption {
       try {
         return await writeRows(
           this.#daemon,
-          rows.flatMap((row) => database.workerRows.rewriting(row) ?? []),
+          rows.flatMap((row) => database.workerRows.buildTakeoverWrite(row) ?? []),
         );
       } catch (err) {
         // The agent is at fault rather than the rows, so splitting the batch would not help.

@@ -36,7 +36,7 @@ export class AutoRemoval {
     this.#routerReports = routerReports;
     this.#absenceTracker = new AbsenceTracker(daemon.database.cluster.generation);
     // The listener is called both when an isolation begins and when it ends, so the last call records the end.
-    workers.onCutOff(() => (this.#lastIsolatedMs = this.#daemon.now().monotonicMs));
+    workers.onCutOffChanged(() => (this.#lastIsolatedMs = this.#daemon.now().monotonicMs));
   }
 
   /** Starts writing the due steps, if this agent is the coordinator. Call it every second. */
@@ -61,7 +61,7 @@ export class AutoRemoval {
     // The absent hosts could be running on the other side of a partition, so the tracker consults the routers.
     const routersSeeNoPartition = () => this.#routerReports.isUndivided();
     return this.#absenceTracker
-      .due(hosts, limitMs, nowMs, routersSeeNoPartition)
+      .recordsToWrite(hosts, limitMs, nowMs, routersSeeNoPartition)
       .filter(([host]) => !this.#lastFailureMsByHost.has(host.id))
       .slice(0, HOSTS_AT_ONCE_MAX);
   }

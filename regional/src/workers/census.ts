@@ -2,12 +2,19 @@
  * Counts a region's machines by health for `patina status`, in small steps, so that the count never blocks lookups.
  *
  * It begins with a "round" over all apps. After that, it recounts only the apps that have changed, or whose workers
- * have. For example, when `iad-2` dies, `noteWorkers` queues the worker, the next `plan` looks up its apps, and calls
- * of `step` recount them page by page. If too many changes are waiting, a new round is scheduled instead.
+ * have. For example, when `iad-2` dies, `queueRecountOfWorkers` queues the worker, the next `findAppsToRecount` looks up its apps, and calls
+ * of `countNextPage` recount them page by page. If too many changes are waiting, a new round is scheduled instead.
  */
 import type { Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type AppHealth, AppTrouble, type EndpointRules, healthOf, listMachines, NO_MACHINES } from "@patina/endpoints";
+import {
+  type AppHealth,
+  AppTrouble,
+  type EndpointRules,
+  countByHealth,
+  listMachines,
+  NO_MACHINES,
+} from "@patina/endpoints";
 import { scanInstances } from "../machines/instances.js";
 import { appsOn, workerColumns } from "../machines/machines.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
@@ -51,16 +58,16 @@ export class Census {
   constructor(inputs: CensusInputs, tally: HealthTally) {
     this.tally = tally;
     this.#inputs = inputs;
-    this.noteWorkers(inputs.unavailableWorkers());
+    this.queueRecountOfWorkers(inputs.unavailableWorkers());
   }
 
-  noteApp(app: string | undefined): void {
+  queueRecount(app: string | undefined): void {
     if (app === undefined) return;
     if (this.#changedApps.size < WAITING_MAX.apps) this.#changedApps.add(app);
     else this.#isRoundDue = true;
   }
 
-  noteWorkers(workers: readonly string[]): void {
+  queueRecountOfWorkers(workers: readonly string[]): void {
     if (this.#changedWorkers.size + workers.length > WAITING_MAX.workers) this.#isRoundDue = true;
     else for (const worker of workers) this.#changedWorkers.add(worker);
   }
@@ -70,10 +77,10 @@ export class Census {
   }
 
   /** Finds the apps that must be counted again. Call it every second. */
-  plan(): void {
+  findAppsToRecount(): void {
     if (this.#isRoundDue && !this.#isInRound) void this.#beginRound();
     if (this.#changedWorkers.size > 0)
-      for (const app of appsOn(this.#inputs.daemon.database, [...this.#changedWorkers])) this.noteApp(app);
+      for (const app of appsOn(this.#inputs.daemon.database, [...this.#changedWorkers])) this.queueRecount(app);
     this.#changedWorkers.clear();
   }
 
@@ -97,7 +104,7 @@ export class Census {
   }
 
   /** Counts one page. Returns false if there is nothing to count. */
-  step(): boolean {
+  countNextPage(): boolean {
     return this.#steps.next().value === "counted-page";
   }
 
@@ -126,10 +133,10 @@ export class Census {
     for (const instances of scanInstances(daemon.database, app, PAGE_ROWS)) {
       // Moves between regions are ignored here, because resolving them needs the whole app. Each region counts the rows
       // that it has.
-      const reasonsToAvoid = availability.about(instances, workerColumns(daemon.database));
+      const reasonsToAvoid = availability.reasonsToAvoid(instances, workerColumns(daemon.database));
       // The health functions take a region's machines, so each page is passed as a nameless region.
       const page = { region: "", instances, ...reasonsToAvoid };
-      health = healthOf(listMachines([page], rules), health); // Adds this page to the counts so far.
+      health = countByHealth(listMachines([page], rules), health); // Adds this page to the counts so far.
       trouble.add(page, rules);
       yield "counted-page";
     }

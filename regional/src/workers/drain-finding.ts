@@ -21,7 +21,7 @@ const EVENT_BEFORE_MS = 60_000;
  */
 const SEARCH_EVERY_MS = 30_000;
 
-export function watchDrains(daemon: HostAgent, availability: MachineAvailability, lifeCycle: LifeCycle): void {
+export function watchDrainFinding(daemon: HostAgent, availability: MachineAvailability, lifeCycle: LifeCycle): void {
   const { worker } = daemon.database.owners.self;
   const region = daemon.database.cluster.name;
   const describeWorkerDrain = drainDescriber(daemon, worker, worker);

@@ -6,14 +6,14 @@
 import { UNCONFIRMED_TEXTS } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
-import { watchDrains } from "./drain-finding.js";
+import { watchDrainFinding } from "./drain-finding.js";
 import type { LifeCycle } from "./life-cycle.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
 import { RENAME, REPLACED } from "./own-name.js";
 import { joinNames } from "./finding-names.js";
-import { watchAbandoned, watchHidden } from "./gone-worker-findings.js";
-import { watchLeases } from "./lease-findings.js";
+import { watchAbandonedRows, watchHiddenMachines } from "./gone-worker-findings.js";
+import { watchLeaseFindings } from "./lease-findings.js";
 import { WorkersWithMachines } from "./workers-with-machines.js";
 
 /** Within this time, a host that drained itself for a shutdown should have stopped, or have rebooted and resumed. */
@@ -21,20 +21,20 @@ const SHUTDOWN_MS_MAX = 180_000;
 /** The delay before `unconfirmed-worker` is reported. A returning worker normally catches up sooner. */
 const UNCONFIRMED_AFTER_SECONDS = 3;
 
-export function watchWorkers(
+export function watchWorkerFindings(
   daemon: HostAgent,
   workers: Workers,
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
 ): void {
-  watchLeases(daemon, workers, availability, lifeCycle);
+  watchLeaseFindings(daemon, workers, availability, lifeCycle);
   watchRemoved(daemon, workers, availability);
   watchRenamed(daemon, workers, availability);
-  watchAbandoned(daemon, workers, availability, lifeCycle);
-  watchHidden(daemon, workers, availability, lifeCycle);
+  watchAbandonedRows(daemon, workers, availability, lifeCycle);
+  watchHiddenMachines(daemon, workers, availability, lifeCycle);
   watchUnconfirmed(daemon, availability);
   watchUnfinishedShutdown(daemon);
-  watchDrains(daemon, availability, lifeCycle);
+  watchDrainFinding(daemon, availability, lifeCycle);
 }
 
 /** Warns if this worker is still running although it was removed, or replaced by another host. */

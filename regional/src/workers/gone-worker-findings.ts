@@ -24,7 +24,7 @@ import { WorkersWithMachines } from "./workers-with-machines.js";
 const AUTO_EVICTION_MIN_MS = 23 * 3_600_000;
 
 /** Registers `abandoned-rows`, for rows that will stay until an operator deletes them. */
-export function watchAbandoned(
+export function watchAbandonedRows(
   daemon: HostAgent,
   workers: Workers,
   availability: MachineAvailability,
@@ -68,7 +68,7 @@ function awaitsAutoDeletion(
  * the host may merely be behind a network partition. This finding begins at the moment of the eviction, so that the
  * problem stays visible.
  */
-export function watchHidden(
+export function watchHiddenMachines(
   daemon: HostAgent,
   workers: Workers,
   availability: MachineAvailability,
@@ -95,7 +95,7 @@ export function watchHidden(
   });
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
-    workersWithMachines.forget(); // The change may be an eviction, so discard the cached result.
+    workersWithMachines.invalidate(); // The change may be an eviction, so discard the cached result.
     daemon.checkFindingNow("hidden-machines");
   });
 }

@@ -10,7 +10,7 @@ import type { Daemon } from "@patina/daemon";
 import { shellWord } from "@patina/health";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySecondsWithoutOverlap, inSlices, monotonicMs } from "@patina/system";
-import { watchMachines } from "@patina/telemetry";
+import { addMachineGauges } from "@patina/telemetry";
 import { Census, type CensusInputs, type UnhealthyApps } from "./census.js";
 import { joinNames } from "./finding-names.js";
 import { HealthTally } from "./health-tally.js";
@@ -34,7 +34,7 @@ export interface HealthWatch {
 }
 
 /** Starts the count, which runs until the agent stops. */
-export function watchHealth(inputs: CensusInputs & { readonly isCoordinator: () => boolean }): HealthWatch {
+export function startHealthCensus(inputs: CensusInputs & { readonly isCoordinator: () => boolean }): HealthWatch {
   const { daemon, isCoordinator } = inputs;
   /** Undefined while this agent is not counting. */
   let census: Census | undefined;
@@ -48,8 +48,11 @@ export function watchHealth(inputs: CensusInputs & { readonly isCoordinator: () 
       const shouldCount = isCoordinator() || sinceRequestMs < KEEP_FOR_MS;
       if (shouldCount) census ??= new Census(inputs, new HealthTally(monotonicMs));
       else census = undefined;
-      census?.plan();
-      await inSlices(() => census?.step() === true, sinceRequestMs < HURRY_FOR_MS ? HURRIED_PACE : BACKGROUND_PACE);
+      census?.findAppsToRecount();
+      await inSlices(
+        () => census?.countNextPage() === true,
+        sinceRequestMs < HURRY_FOR_MS ? HURRIED_PACE : BACKGROUND_PACE,
+      );
     } catch (err) {
       daemon.log.debug({ err }, "cannot count the machines, so the count will restart");
       census = undefined;
@@ -85,15 +88,15 @@ function forwardChanges({ daemon, availability }: CensusInputs, runningCensus: (
   availability.onChanged((workers) => {
     const affectsAllWorkers = workers === undefined;
     if (affectsAllWorkers) runningCensus()?.recountAll();
-    else runningCensus()?.noteWorkers(workers);
+    else runningCensus()?.queueRecountOfWorkers(workers);
   });
   daemon.onEvent((event) => {
     const census = runningCensus();
     if (event.kind !== "changed" || census === undefined) return;
     for (const { table, app, appBefore } of event.rows) {
       if (table === SCHEMAS_TABLE_NAME) census.recountAll();
-      census.noteApp(app);
-      census.noteApp(appBefore);
+      census.queueRecount(app);
+      census.queueRecount(appBefore);
     }
   });
 }
@@ -103,7 +106,7 @@ function forwardChanges({ daemon, availability }: CensusInputs, runningCensus: (
  * region's agents counts each machine once.
  */
 function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
-  watchMachines(daemon.metrics.registry, {
+  addMachineGauges(daemon.metrics.registry, {
     machines: () => census()?.totals,
     failingApps: () => census()?.tally.failingApps().length ?? 0,
   });

@@ -5,7 +5,7 @@
  * are stored under `NO_WORKER`.
  */
 import { AppError, type RowWrite } from "@patina/base";
-import { type ClusterLeases, NO_WORKER, type RegistrarReport } from "@patina/endpoints";
+import { type KubernetesLeases, NO_WORKER, type RegistrarReport } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
 
 /** The most Kubernetes leases in a region. They are limited because every agent reads them all each second. */
@@ -14,7 +14,7 @@ const CLUSTERS_MAX = 256;
 /** Renews the lease in memory, and returns the writes that this requires, if any. */
 export function renewKubernetesLease(
   { database }: HostAgent,
-  leases: ClusterLeases,
+  leases: KubernetesLeases,
   source: string,
   report: RegistrarReport,
 ): RowWrite[] {
@@ -24,11 +24,11 @@ export function renewKubernetesLease(
     throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
       hint: "Remove one with `patina register --kubernetes NAME --leave`.",
     });
-  return leases.renew(source, report, stored).map((state) => leaseTable.writing(NO_WORKER, state));
+  return leases.renew(source, report, stored).map((state) => leaseTable.buildWrite(NO_WORKER, state));
 }
 
 /** A whole cluster's machines include those of its namespaces, so this deletes the namespaces' leases too. */
 export function kubernetesLeaseDeletions(leaseTable: HostAgent["database"]["registrars"], source: string): RowWrite[] {
   const namespaceLeases = leaseTable.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
-  return [source, ...namespaceLeases.map((it) => it.source)].map((each) => leaseTable.forgetting(NO_WORKER, each));
+  return [source, ...namespaceLeases.map((it) => it.source)].map((each) => leaseTable.buildDeletion(NO_WORKER, each));
 }

@@ -10,25 +10,25 @@
  */
 import {
   isSchedulerLease,
-  isSilent,
+  isLeaseOverdue,
   NO_WORKER,
   POD_GRACE_MINUTES,
   type RegistrarState,
-  reportIn,
+  parseRegistrarReport,
   rowPrefix,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { LifeCycle } from "./life-cycle.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import { withMachines } from "./worker-rows.js";
+import { workersHavingMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { joinNames } from "./finding-names.js";
 
 /** The most problems of a registrar that a finding quotes. The registrar's log has all of them. */
 const PROBLEMS_NAMED_MAX = 2;
 
-export function watchLeases(
+export function watchLeaseFindings(
   daemon: HostAgent,
   workers: Workers,
   availability: MachineAvailability,
@@ -59,11 +59,11 @@ function expiredLeasesWithRows(
   isOfKind: (source: string) => boolean,
 ): string[] {
   const { worker } = database.owners.self;
-  // `withMachines` returns `[worker]` if the worker has a row with the lease's prefix, and otherwise `[]`.
+  // `workersHavingMachines` returns `[worker]` if the worker has a row with the lease's prefix, and otherwise `[]`.
   return availability
-    .registrarsOf(worker)
+    .leasesOf(worker)
     .flatMap(({ source, isLapsed }) => (isLapsed && isOfKind(source) ? source : []))
-    .filter((source) => withMachines(database, [worker], rowPrefix(worker, source)).length > 0);
+    .filter((source) => workersHavingMachines(database, [worker], rowPrefix(worker, source)).length > 0);
 }
 
 /** Describes the Kubernetes clusters whose registrar has stopped renewing its lease. */
@@ -77,12 +77,12 @@ function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lif
     return holder === database.owners.self.worker;
   };
   // A "silent" lease is no longer being renewed. A silent lease first has a grace period, and then expires.
-  const renewedPrefixes = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
+  const renewedPrefixes = leases.flatMap((it) => (isLeaseOverdue(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   // Leases can overlap, as with `k8s/prod/` for a cluster and `k8s/prod/web/` for one namespace. A silent lease matters
   // only if it has a row that no renewed lease covers.
   const hasUncoveredRows = ({ source }: RegistrarState): boolean =>
-    withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), renewedPrefixes).length > 0;
-  const silent = leases.filter((it) => isSilent(it) && isReportedHere(it)).filter(hasUncoveredRows);
+    workersHavingMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), renewedPrefixes).length > 0;
+  const silent = leases.filter((it) => isLeaseOverdue(it) && isReportedHere(it)).filter(hasUncoveredRows);
   const [first] = silent;
   if (first === undefined) return undefined;
 
@@ -130,7 +130,7 @@ function describeRegistrarProblems({ database }: HostAgent): string | undefined 
     ...database.registrars.of(worker),
     ...database.registrars.of(NO_WORKER).filter(({ boot: holder }) => holder === worker),
   ];
-  const problems = leasesHeldHere.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
+  const problems = leasesHeldHere.flatMap((it) => (isLeaseOverdue(it) ? [] : parseRegistrarReport(it.report).problems));
   if (problems.length === 0) return undefined;
   return `its registrar reports: ${joinNames([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
 }

@@ -27,7 +27,7 @@ export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: strin
     return { worker: self };
   });
   serve(app, API.forgetRegistrar, async (c) => {
-    await registrars.forget(sourceOf(c, self), c.req.query("force") === "true");
+    await registrars.release(sourceOf(c, self), c.req.query("force") === "true");
     return { worker: self };
   });
 }

@@ -13,9 +13,9 @@ import { deletionOf, type WorkerRow } from "@patina/database";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import { withMachines } from "./worker-rows.js";
+import { workersHavingMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
-import { inTransactions, writeRows } from "./write-rows.js";
+import { splitIntoBatches, writeRows } from "./write-rows.js";
 import { Adoption } from "./adoption.js";
 
 /** The removal time of a worker that has never been removed as a whole. */
@@ -69,18 +69,18 @@ export class LifeCycle {
   assertKnown(worker: string): void {
     const { database } = this.#daemon;
     const isNamed = this.#workers.agentsOf(worker).length > 0 || database.orders.all().has(worker);
-    if (isNamed || withMachines(database, [worker]).length > 0) return;
+    if (isNamed || workersHavingMachines(database, [worker]).length > 0) return;
     throw new AppError("member-unknown", `region ${database.cluster.name} has no worker ${worker}`, {
       hint: "`patina workers list` shows the names.",
     });
   }
 
-  async order<Kind extends OrderKind>(worker: string, kind: Kind, detail: OrderDetails[Kind]): Promise<void> {
-    const write = this.#daemon.database.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail);
+  async setAdminState<Kind extends OrderKind>(worker: string, kind: Kind, detail: OrderDetails[Kind]): Promise<void> {
+    const write = this.#daemon.database.orders.buildWrite(worker, kind, this.#daemon.now().wallMs, detail);
     await writeRows(this.#daemon, [write]);
   }
 
-  async lift(worker: string, kinds: readonly OrderKind[]): Promise<void> {
+  async clearAdminState(worker: string, kinds: readonly OrderKind[]): Promise<void> {
     await writeRows(this.#daemon, this.#writesToLift(worker, kinds));
   }
 
@@ -88,8 +88,8 @@ export class LifeCycle {
    * Records that the worker is moving to another region, so that its machines keep their traffic while its agent is
    * stopped.
    */
-  async awaitTransfer(worker: string): Promise<void> {
-    await this.order(worker, "transfer", this.#workers.nodesOf(worker));
+  async announceTransfer(worker: string): Promise<void> {
+    await this.setAdminState(worker, "transfer", this.#workers.nodesOf(worker));
   }
 
   /**
@@ -105,7 +105,7 @@ export class LifeCycle {
     if (isRemoved) kinds.push("removal", ...this.#activeOrdersByPrefix(worker, "clearing/"));
     // The order `absence/NODE` counts the time until an automatic removal.
     if (this.#workers.down.has(worker)) kinds.push(...this.#activeOrdersByPrefix(worker, "absence/"));
-    await this.lift(worker, kinds);
+    await this.clearAdminState(worker, kinds);
   }
 
   /**
@@ -115,7 +115,7 @@ export class LifeCycle {
    * Returns the adopting node if the adoption can begin now, so that the caller can wait for it. Otherwise returns
    * undefined. Throws `bad-request` while several hosts are running with the name.
    */
-  async adopt(worker: string): Promise<string | undefined> {
+  async requestAdoption(worker: string): Promise<string | undefined> {
     const [runningNode, ...otherRunningNodes] = this.#refreshAndListRunningNodes(worker);
     if (otherRunningNodes.length > 0) {
       throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
@@ -127,7 +127,7 @@ export class LifeCycle {
     const adoptingNode = runningNode ?? latestHolderNode(hosts);
     const hasFormerHosts = hosts.length > 1;
     if (adoptingNode === undefined || !hasFormerHosts) return undefined;
-    await this.order(worker, `adoption/${adoptingNode}`, undefined);
+    await this.setAdminState(worker, `adoption/${adoptingNode}`, undefined);
     // The rows can be adopted only once the host has "taken over", which means that no former host gets traffic.
     const canAdoptNow = runningNode !== undefined && this.#adoption.hasTakenOver(worker, adoptingNode);
     return canAdoptNow ? adoptingNode : undefined;
@@ -135,7 +135,7 @@ export class LifeCycle {
 
   /** Carries out an adoption order that is addressed to this host. Call it every second. */
   tick(): void {
-    this.#adoption.tick(async (worker, kind) => this.lift(worker, [kind]));
+    this.#adoption.tick(async (worker, kind) => this.clearAdminState(worker, [kind]));
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
@@ -153,7 +153,7 @@ export class LifeCycle {
       extraWrites: [
         ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")]),
         // These writes delete the leases of the worker's `patina register` processes.
-        ...database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source)),
+        ...database.registrars.of(worker).map(({ source }) => database.registrars.buildDeletion(worker, source)),
       ],
     });
   }
@@ -162,7 +162,7 @@ export class LifeCycle {
    * Evicts the former hosts of a running worker's name, and deletes their rows. Throws `bad-request` if no host with
    * the name is running.
    */
-  async removeFormer(worker: string): Promise<Removed> {
+  async removeFormerHosts(worker: string): Promise<Removed> {
     const { database } = this.#daemon;
     const running = this.#refreshAndListRunningNodes(worker);
     if (running.length === 0) {
@@ -186,14 +186,14 @@ export class LifeCycle {
   /** Records the removal, evicts the nodes, and deletes the rows. */
   async #writeRemoval(worker: string, { nodes, rows, atMs, extraWrites = [] }: Removal): Promise<Removed> {
     const { orders, members } = this.#daemon.database;
-    // `eviction`, `deletionOf` and `ordering` only build row writes. Nothing is committed before `writeRows`.
+    // `eviction`, `deletionOf` and `buildWrite` only build row writes. Nothing is committed before `writeRows`.
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
-    const [firstDeletions = [], ...laterBatches] = inTransactions(rows.map(deletionOf));
+    const [firstDeletions = [], ...laterBatches] = splitIntoBatches(rows.map(deletionOf));
     const allRemovedNodes = new Set([...removedNodes(orders.of(worker)), ...nodes]);
-    const removalOrder = orders.ordering(worker, "removal", atMs, [...allRemovedNodes]);
+    const removalOrder = orders.buildWrite(worker, "removal", atMs, [...allRemovedNodes]);
     // A removed host may still be writing rows. If the host returns, its `clearing` order makes it delete those rows.
     const clearingOrders = nodes.map((node) =>
-      orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined),
+      orders.buildWrite(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined),
     );
     await writeRows(this.#daemon, [removalOrder, ...clearingOrders, ...extraWrites, ...evictions, ...firstDeletions]);
     for (const deletions of laterBatches) await writeRows(this.#daemon, deletions);
@@ -213,6 +213,6 @@ export class LifeCycle {
   }
 
   #writesToLift(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
-    return kinds.map((kind) => this.#daemon.database.orders.lifting(worker, kind, this.#daemon.now().wallMs));
+    return kinds.map((kind) => this.#daemon.database.orders.buildCancellation(worker, kind, this.#daemon.now().wallMs));
   }
 }

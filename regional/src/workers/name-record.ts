@@ -23,8 +23,8 @@ export function nameWrites(
   nowMs: number,
 ): RowWrite[] | "already-recorded" {
   const { database, nodeId } = daemon;
-  // `naming` returns the write for the name row, or an empty list if the table already has that row.
-  const missingRows = database.workers.naming(nodeId, worker);
+  // `buildNameWrites` returns the write for the name row, or an empty list if the table already has that row.
+  const missingRows = database.workers.buildNameWrites(nodeId, worker);
   if (missingRows.length === 0) return "already-recorded";
   // Catch up first. A host that has lost its disk cannot see its earlier records yet, and would record itself as new.
   if (!daemon.hasSynced) return [];
@@ -43,7 +43,7 @@ function needsNewTenure(daemon: Inputs, workers: Workers, worker: string): boole
 /** Builds the write for the tenure row, which is stored among the worker's administrative records (`orders`). */
 function newTenureRow({ database, nodeId }: Inputs, worker: string, sinceMs: number): RowWrite {
   const takeoverTimes: number[] = []; // The host has not yet taken the name over from another host.
-  return database.orders.ordering(worker, `tenure/${nodeId}` as const, sinceMs, takeoverTimes);
+  return database.orders.buildWrite(worker, `tenure/${nodeId}` as const, sinceMs, takeoverTimes);
 }
 
 function hasTenure({ database, nodeId }: Inputs, worker: string): boolean {

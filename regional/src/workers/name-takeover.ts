@@ -9,7 +9,7 @@ import type { RowWrite } from "@patina/base";
 import { holderAt, withTakeover } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
-import { shutdownCleanup } from "./shutdown-cleanup.js";
+import { shutdownCleanupWrites } from "./shutdown-cleanup.js";
 
 interface TakeoverContext {
   readonly daemon: Pick<HostAgent, "database" | "nodeId" | "now">;
@@ -32,7 +32,8 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
   // other host with the name is running, `cleanup` clears that drain and evicts the old host. The clean-up does not
   // depend on a takeover, so every return below includes it.
   const otherNodes = hosts.filter((host) => host !== ownHost).flatMap(({ nodes }) => nodes);
-  const cleanup = runningDuplicates.length === 0 ? shutdownCleanup(daemon, { worker, otherNodes, gotNameAtMs }) : [];
+  const cleanup =
+    runningDuplicates.length === 0 ? shutdownCleanupWrites(daemon, { worker, otherNodes, gotNameAtMs }) : [];
 
   // 2. Take over, unless this host is already the holder or has to wait.
   const latestHolder = holderAt(hosts, Infinity); // The holder after all recorded takeovers.
@@ -58,7 +59,7 @@ function readTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number;
 
 /** Builds the write for the `tenure` record, which is stored among the worker's administrative records (`orders`). */
 function tenureWrite({ daemon, worker }: TakeoverContext, gotNameAtMs: number, takeoverTimes: number[]): RowWrite {
-  return daemon.database.orders.ordering(worker, `tenure/${daemon.nodeId}` as const, gotNameAtMs, takeoverTimes);
+  return daemon.database.orders.buildWrite(worker, `tenure/${daemon.nodeId}` as const, gotNameAtMs, takeoverTimes);
 }
 
 /**

@@ -6,9 +6,9 @@
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";
 import type { Workers } from "../machines/workers.js";
-import type { WorkerParts } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-parts.js";
 
-export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: WorkerParts): void {
+export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: WorkerTracking): void {
   const isUp = (worker: string): boolean => !workers.down.has(worker) && workers.reachableNodesOf(worker).length > 0;
   recordOutages(daemon, "worker", () =>
     lifeCycle.isCoordinator ? { down: downIn(daemon, workers), isUp } : undefined,

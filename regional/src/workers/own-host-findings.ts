@@ -7,17 +7,17 @@ import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import { type OwnName, REPLACED } from "./own-name.js";
-import type { OwnReturn } from "./own-return.js";
+import type { OwnRemovalHandler } from "./own-return.js";
 import { joinNames } from "./finding-names.js";
 
 /** Within this time, a script that re-images a drained host should have resumed it. */
 const INHERITED_MS_MAX = 3_600_000;
 
-export function watchOwnHost(
+export function watchOwnHostFindings(
   daemon: HostAgent,
   availability: MachineAvailability,
   ownName: OwnName,
-  ownReturn: OwnReturn,
+  ownReturn: OwnRemovalHandler,
 ): void {
   const { worker } = daemon.database.owners.self;
   const name = shellWord(worker);
@@ -34,7 +34,9 @@ export function watchOwnHost(
   daemon.watchFinding("waiting-machines", () => {
     // A former host's machines are "waiting" until this host adopts them or they are deleted. If that host was removed
     // automatically, they need no warning, because their rows will be deleted automatically too.
-    const ids = availability.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
+    const ids = availability.formerHosts
+      .leftBehindMachines(worker)
+      .flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
     return ids.length === 0 || ownName.nameConflict !== undefined
       ? undefined
       : `machines of a former host with this worker's name get no traffic: ${joinNames(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;

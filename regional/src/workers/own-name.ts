@@ -37,7 +37,7 @@ export class OwnName {
   }
 
   assertMayWrite(write: Write): void {
-    const { refusal } = this;
+    const { writeRefusalError: refusal } = this;
     if (refusal === undefined) return;
     const isExempt = write.kind === "rows" && write.rows.every((row) => this.#isAllowedWithoutName(row));
     if (!isExempt) throw refusal;
@@ -51,7 +51,7 @@ export class OwnName {
   }
 
   /** The error with which this agent refuses to act for its worker, or undefined if the agent may act. */
-  get refusal(): AppError | undefined {
+  get writeRefusalError(): AppError | undefined {
     const { daemon, workers } = this.#context;
     const ownState = workers.stateOf(daemon.nodeId);
     // `writes` is false while this host waits for its name, which is either unrecorded or held by an older host.

@@ -5,7 +5,7 @@
  */
 import type { RowWrite } from "@patina/base";
 import {
-  ClusterLeases,
+  KubernetesLeases,
   clusterOfSource,
   type Holders,
   isSchedulerLease,
@@ -24,7 +24,7 @@ export class OwnRegistrars {
   /** The leases for machines on this worker, held by `patina register` or by a user's scheduler. */
   readonly #workerLeases: WorkerLeases;
   /** The leases for Kubernetes clusters and namespaces. They can move between agents, so their rows use `NO_WORKER`. */
-  readonly #kubernetesLeases: ClusterLeases;
+  readonly #kubernetesLeases: KubernetesLeases;
   /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
   readonly #holders: Holders;
   /** Tells the peers directly about the expiries that this agent cannot write, for example on a full disk. */
@@ -36,7 +36,7 @@ export class OwnRegistrars {
     this.#writeQueue = new WriteQueue(daemon);
     this.#expiryExchange = new ExpiryExchange(daemon);
     this.#workerLeases = new WorkerLeases(daemon, this.#writeQueue);
-    this.#kubernetesLeases = new ClusterLeases(daemon.database.owners.self.worker);
+    this.#kubernetesLeases = new KubernetesLeases(daemon.database.owners.self.worker);
   }
 
   /** Renews a lease. The promise resolves once any resulting change has been written. */
@@ -46,7 +46,7 @@ export class OwnRegistrars {
   }
 
   /** Releases a lease, and deletes its row. */
-  async forget(leaseName: string, isForced = false): Promise<void> {
+  async release(leaseName: string, isForced = false): Promise<void> {
     // Releasing an expired lease would make its remaining machines healthy again. For a scheduler's lease, that throws
     // unless `isForced` is set.
     if (isSchedulerLease(leaseName)) return this.#workerLeases.releaseSchedulerLease(leaseName, isForced);
@@ -58,7 +58,7 @@ export class OwnRegistrars {
   #rowDeletions(leaseName: string): RowWrite[] {
     const { registrars, owners } = this.#daemon.database;
     if (isKubernetesLease(leaseName)) return kubernetesLeaseDeletions(registrars, leaseName);
-    return [registrars.forgetting(owners.self.worker, leaseName)];
+    return [registrars.buildDeletion(owners.self.worker, leaseName)];
   }
 
   /**
@@ -92,8 +92,12 @@ export class OwnRegistrars {
     const isInGracePeriod = !this.#workerLeases.inMemory.mayWriteLapses;
     if (isInGracePeriod) return [];
     const { registrars } = this.#daemon.database;
-    const changes = this.#kubernetesLeases.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs);
-    return changes.map((lease) => registrars.writing(NO_WORKER, lease));
+    const changes = this.#kubernetesLeases.statesToWrite(
+      registrars.of(NO_WORKER),
+      this.#holders,
+      this.#daemon.now().wallMs,
+    );
+    return changes.map((lease) => registrars.buildWrite(NO_WORKER, lease));
   }
 }
 

@@ -8,7 +8,7 @@ import { PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
 import { deletionOf, ORDERS, type RowRewrite } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
-import { inTransactions, writeRows } from "./write-rows.js";
+import { splitIntoBatches, writeRows } from "./write-rows.js";
 
 /**
  * How many rows are rewritten concurrently. Each row is a separate write, so that a rejected row does not block the
@@ -21,7 +21,7 @@ const RESCUES_AT_ONCE_MAX = 200;
  */
 const GATHER_MS = 20;
 
-export class OwnReturn {
+export class OwnRemovalHandler {
   readonly #daemon: HostAgent;
   #isCheckDue = true;
   #isChecking = false;
@@ -56,10 +56,10 @@ export class OwnReturn {
   async #revertOrCompleteRemoval(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
-    // An "order" is a replicated administrative record about a worker. `lifting` builds the write that cancels an
+    // An "order" is a replicated administrative record about a worker. `buildCancellation` builds the write that cancels an
     // order.
     const writesToCancel = (order: `clearing/${string}` | `absence/${string}`) => [
-      database.orders.lifting(worker, order, this.#daemon.now().wallMs),
+      database.orders.buildCancellation(worker, order, this.#daemon.now().wallMs),
     ];
 
     // Step 1. Bring back the rows that an automatic removal has deleted.
@@ -73,11 +73,11 @@ export class OwnReturn {
       const isStillRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       // Other hosts may have used the same worker name, so select only this host's rows.
       const rows = database.workerRows.of(worker).filter(({ nodes }) => isStillRemoved && nodes.includes(nodeId));
-      for (const batch of inTransactions(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
+      for (const batch of splitIntoBatches(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
       await writeRows(this.#daemon, writesToCancel(`clearing/${nodeId}`));
       if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
-        await events.done(
+        await events.recordDone(
           PATINA,
           { action: "delete", subject: `rows of ${worker}` },
           `${rows.length} rows; it was removed`,
@@ -90,7 +90,11 @@ export class OwnReturn {
     if (absence === undefined) return;
     await writeRows(this.#daemon, writesToCancel(`absence/${nodeId}`));
     if (absence.isRemoved === true)
-      await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
+      await events.recordDone(
+        PATINA,
+        { action: "resume", subject: worker },
+        "it has returned after its automatic removal",
+      );
   }
 
   /** Rewrites the rows that an automatic removal has deleted. `droppedRows` has kept a local copy of each row. */
@@ -103,7 +107,7 @@ export class OwnReturn {
       const failures = await Promise.all(next.rewrites.map(async (rescue) => this.#rescue(rescue)));
       const done = next.rewrites.filter((_, at) => failures[at] === undefined);
       // Discard the local copies (`kept`) of the rows that need no retry.
-      database.droppedRows.forget(done.map(({ kept }) => kept));
+      database.droppedRows.discardCopies(done.map(({ kept }) => kept));
       rescuedCount += done.length;
       failure ??= failures.find((it) => it !== undefined);
       hasMore = next.hasMore;

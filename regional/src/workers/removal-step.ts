@@ -34,13 +34,17 @@ export async function writeRemovalStep(
   const isNewlyRemoved = next.isRemoved !== previous?.isRemoved;
   if (!isNewlyRemoved) return;
   daemon.log.info({ worker }, "removed a worker that has stayed away");
-  await daemon.events.done(PATINA, { action: "remove", subject: worker }, "it stayed away, so its rows are hidden");
+  await daemon.events.recordDone(
+    PATINA,
+    { action: "remove", subject: worker },
+    "it stayed away, so its rows are hidden",
+  );
 }
 
 /** A host may have had several node ids, and the same record is stored for each. */
 function recordWrites(daemon: HostAgent, { worker, nodes }: AbsentWorkerHost, record: AbsenceRecord): RowWrite[] {
   const adminRecords = daemon.database.orders;
-  return nodes.map((node) => adminRecords.ordering(worker, `absence/${node}`, daemon.now().wallMs, record));
+  return nodes.map((node) => adminRecords.buildWrite(worker, `absence/${node}`, daemon.now().wallMs, record));
 }
 
 function evictionWrites({ database }: HostAgent, { nodes }: AbsentWorkerHost): RowWrite[] {

@@ -9,7 +9,7 @@ import { absenceOf, removedNodes } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import type { AbsentWorkerHost } from "./absent-hosts.js";
-import { inTransactions, writeRows } from "./write-rows.js";
+import { splitIntoBatches, writeRows } from "./write-rows.js";
 
 /** Deletes the host's rows. Returns the deletions of its leases, which the caller commits with its own record. */
 export async function deleteHostRows(daemon: HostAgent, workers: Workers, host: AbsentWorkerHost): Promise<RowWrite[]> {
@@ -27,17 +27,18 @@ export async function deleteHostRows(daemon: HostAgent, workers: Workers, host: 
     ({ claimants: possibleOwners }) => possibleOwners.some(isThisHost) && possibleOwners.every(isGone),
   );
 
-  // `dropping` builds deletions that the host can revert if it returns after all.
-  for (const batch of inTransactions(rows)) await writeRows(daemon, database.droppedRows.dropping(worker, batch));
+  // `buildDropWrites` builds deletions that the host can revert if it returns after all.
+  for (const batch of splitIntoBatches(rows))
+    await writeRows(daemon, database.droppedRows.buildDropWrites(worker, batch));
   if (rows.length > 0) {
     log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
     const detail = `${rows.length} rows; it stayed away`;
-    await events.done(PATINA, { action: "delete", subject: `rows of ${worker}` }, detail);
+    await events.recordDone(PATINA, { action: "delete", subject: `rows of ${worker}` }, detail);
   }
 
   // Leases belong to the name rather than to one host, so they stay while another host has rows or is up.
   const isNameStillUsed = rows.length < rowsOfName.length || !workers.down.has(worker);
   if (isNameStillUsed) return [];
   const leases = database.registrars.of(worker);
-  return leases.map(({ source }) => database.registrars.forgetting(worker, source));
+  return leases.map(({ source }) => database.registrars.buildDeletion(worker, source));
 }

@@ -6,7 +6,7 @@
  * order is to clear it. `events` logs each change together with the client that requested it.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { bodyOf, leaseOf as clientOf, serve } from "@patina/api";
+import { bodyOf, admittedRequestOf as clientOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -22,14 +22,14 @@ import { type DrainProgress, untilDrained } from "./drain-wait.js";
 import { addLeaseRoutes } from "./lease-routes.js";
 import type { Removed } from "./life-cycle.js";
 import { regionState, workerList, type WorkerState, workerState } from "./state-responses.js";
-import type { WorkerParts } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-parts.js";
 
 const ADOPTED_WITHIN_MS = 5000;
 const POLL_EVERY_MS = 50;
 
 export interface WorkerRouteParts {
   readonly daemon: Daemon;
-  readonly workers: WorkerParts;
+  readonly workers: WorkerTracking;
   readonly appReader: AppReader;
   readonly routers: Routers;
 }
@@ -48,14 +48,14 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   /** Runs `work` on the worker that the URL names, logs the event `action`, and returns the worker's new state. */
   const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
     const worker = requestedWorker(c);
-    await events.during(clientOf(c), { action, subject: worker }, async () => work(worker));
+    await events.runAndRecord(clientOf(c), { action, subject: worker }, async () => work(worker));
     return workerState(parts, worker);
   };
   /** Runs a removal as `change` would, and adds the number of deleted rows to the event and the response. */
   const remove = async (c: Context, subjectPrefix: string, work: (worker: string) => Promise<Removed>) => {
     const worker = requestedWorker(c);
     const operation = { action: "remove", subject: subjectPrefix + worker };
-    const removed = await events.during(clientOf(c), operation, async () => work(worker), deletedRowsText);
+    const removed = await events.runAndRecord(clientOf(c), operation, async () => work(worker), deletedRowsText);
     return { ...removed, ...workerState(parts, worker) };
   };
 
@@ -67,12 +67,14 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   });
   serve(app, API.drainWorker, async (c) => drain(c, parts, requestedWorker(c), "drain", workerState));
   // This announces a move to another region, so that the worker's machines stay listed after its agent has stopped.
-  serve(app, API.awaitTransfer, async (c) => change(c, "transfer", async (worker) => lifeCycle.awaitTransfer(worker)));
+  serve(app, API.awaitTransfer, async (c) =>
+    change(c, "transfer", async (worker) => lifeCycle.announceTransfer(worker)),
+  );
   serve(app, API.resumeWorker, async (c) => change(c, "resume", async (worker) => lifeCycle.resume(worker)));
   serve(app, API.adoptMachines, async (c) => change(c, "adopt", async (worker) => adopt(parts, worker)));
   serve(app, API.removeWorker, async (c) => remove(c, "", async (worker) => lifeCycle.remove(worker)));
   serve(app, API.removeFormerHosts, async (c) =>
-    remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
+    remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormerHosts(worker)),
   );
   // A "namesake" is another host that has, or had, this host's worker name.
   serve(app, API.listNamesakeMachines, () => ({ ids: availability.formerHosts.idsFromOtherHosts() }));
@@ -83,21 +85,21 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
 
 /**
  * Adds the routes with which a host drains itself before a reboot, and resumes afterwards. They use the separate order
- * `shutdown`, so that booting does not lift an operator's `drain`. Both routes fail with `ownName.refusal` unless the
+ * `shutdown`, so that booting does not lift an operator's `drain`. Both routes fail with `ownName.writeRefusalError` unless the
  * host holds its worker name.
  */
 function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void {
   const { lifeCycle, ownName } = parts.workers;
   const { events, database } = parts.daemon;
   serve(app, API.drainHost, async (c) => {
-    if (ownName.refusal !== undefined) throw ownName.refusal;
+    if (ownName.writeRefusalError !== undefined) throw ownName.writeRefusalError;
     return drain(c, parts, self, "shutdown", workerState);
   });
   serve(app, API.resumeHost, async (c) => {
-    if (ownName.refusal !== undefined) throw ownName.refusal;
+    if (ownName.writeRefusalError !== undefined) throw ownName.writeRefusalError;
     const wasDrained = database.orders.of(self).shutdown !== undefined;
-    await lifeCycle.lift(self, ["shutdown"]);
-    if (wasDrained) await events.done(clientOf(c), { action: "boot", subject: self });
+    await lifeCycle.clearAdminState(self, ["shutdown"]);
+    if (wasDrained) await events.recordDone(clientOf(c), { action: "boot", subject: self });
     return workerState(parts, self);
   });
 }
@@ -107,7 +109,7 @@ function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void
  * immediately, waits until it has finished.
  */
 async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Promise<void> {
-  const holder = await workers.lifeCycle.adopt(worker);
+  const holder = await workers.lifeCycle.requestAdoption(worker);
   if (holder === undefined) return;
   const deadlineMs = monotonicMs() + ADOPTED_WITHIN_MS;
   // The host clears the order once it has adopted the rows.
@@ -133,16 +135,16 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {
     const operation = { action: "resume", subject: eventSubject(parts, WHOLE_REGION) };
-    await events.during(clientOf(c), operation, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
+    await events.runAndRecord(clientOf(c), operation, async () => lifeCycle.clearAdminState(WHOLE_REGION, ["drain"]));
     return regionState(parts);
   });
   serve(app, API.setAutoRemove, async (c) => {
     const { after_seconds: seconds } = await bodyOf(c, API.setAutoRemove);
     const operation = { action: "auto-remove", subject: seconds === null ? "never" : `after ${seconds} s` };
-    await events.during(clientOf(c), operation, async () =>
+    await events.runAndRecord(clientOf(c), operation, async () =>
       seconds === null
-        ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
-        : lifeCycle.order(WHOLE_REGION, "auto-remove", seconds),
+        ? lifeCycle.clearAdminState(WHOLE_REGION, ["auto-remove"])
+        : lifeCycle.setAdminState(WHOLE_REGION, "auto-remove", seconds),
     );
     return regionState(parts);
   });
@@ -164,7 +166,9 @@ async function drain<State>(
   // A `shutdown` order names its node, so that a later host with the same worker name does not inherit the drain.
   const stoppingNode = kind === "shutdown" ? daemon.nodeId : undefined;
   const operation = { action: kind, subject: eventSubject(parts, worker) };
-  await daemon.events.during(clientOf(c), operation, async () => workers.lifeCycle.order(worker, kind, stoppingNode));
+  await daemon.events.runAndRecord(clientOf(c), operation, async () =>
+    workers.lifeCycle.setAdminState(worker, kind, stoppingNode),
+  );
   const isRegion = worker === WHOLE_REGION;
   const state = buildResponse(parts, worker);
   if (withinMs === undefined) return state;
@@ -174,7 +178,7 @@ async function drain<State>(
   const { signal } = c.req.raw;
   return {
     ...state,
-    ...(await untilDrained({ daemon, routers: routers.inOrder(worker), worker, apps, withinMs, signal })),
+    ...(await untilDrained({ daemon, routers: routers.urlsInOrderFor(worker), worker, apps, withinMs, signal })),
   };
 }
 

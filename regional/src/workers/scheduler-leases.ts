@@ -16,7 +16,7 @@ import {
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
-import { withMachines } from "./worker-rows.js";
+import { workersHavingMachines } from "./worker-rows.js";
 import { writeRows } from "./write-rows.js";
 
 export class SchedulerLeases {
@@ -38,7 +38,7 @@ export class SchedulerLeases {
    * At the limit of scheduler leases, releases an expired lease that covers no rows. Throws `too-many` if there is
    * none.
    */
-  async makeRoom(): Promise<void> {
+  async makeRoomOrThrow(): Promise<void> {
     const stored = this.#storedLeases();
     const names = this.#workerLeases.schedulers(stored);
     if (names.length < SCHEDULER_LEASES_MAX) return;
@@ -69,14 +69,14 @@ export class SchedulerLeases {
         },
       );
     }
-    await writeRows(this.#daemon, [registrars.forgetting(worker, source)]);
+    await writeRows(this.#daemon, [registrars.buildDeletion(worker, source)]);
     this.#workerLeases.forget(source);
   }
 
   #coversRows(source: string): boolean {
     const { database } = this.#daemon;
     const { worker } = database.owners.self;
-    return withMachines(database, [worker], rowPrefix(worker, source)).length > 0;
+    return workersHavingMachines(database, [worker], rowPrefix(worker, source)).length > 0;
   }
 
   #storedLeases(): RegistrarState[] {

@@ -16,14 +16,14 @@ interface SharedName {
 }
 
 /** If another host wrote such a record, returns the writes that clear it and evict that host. */
-export function shutdownCleanup(daemon: Pick<HostAgent, "database" | "now">, name: SharedName): RowWrite[] {
+export function shutdownCleanupWrites(daemon: Pick<HostAgent, "database" | "now">, name: SharedName): RowWrite[] {
   const { orders: adminRecords, members } = daemon.database;
   const { shutdown } = adminRecords.of(name.worker);
   if (shutdown === undefined) return [];
   const nodes = othersThatShutDown(name, { node: shutdown.detail, atMs: shutdown.atMs });
   if (nodes.length === 0) return [];
   const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
-  const clearDrain = adminRecords.lifting(name.worker, "shutdown", daemon.now().wallMs);
+  const clearDrain = adminRecords.buildCancellation(name.worker, "shutdown", daemon.now().wallMs);
   return [clearDrain, ...evictions];
 }
 

@@ -5,13 +5,13 @@
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { WHOLE_REGION } from "@patina/endpoints";
-import type { WorkerParts } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-parts.js";
 import { machineCounts } from "./worker-rows.js";
 
 interface StateSources {
   readonly daemon: Daemon;
   /** `workers.workers`, called `liveness` below, knows who is up. `workers.availability` knows who gets traffic. */
-  readonly workers: WorkerParts;
+  readonly workers: WorkerTracking;
 }
 
 export type WorkerState = GivenAnswer<typeof API.getWorker>;
@@ -43,14 +43,14 @@ export function workerState(
     avoided: availability.unconfirmed.get(worker),
     // The processes that register this worker's machines, by name. A registrar is `silent` if its lease has expired.
     registrars: Object.fromEntries(
-      availability.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
+      availability.leasesOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),
     // Set while the worker is moving to another region.
     transfer: database.orders.of(worker).transfer === undefined ? undefined : true,
   };
 }
 
-function agentState(liveness: WorkerParts["workers"], worker: string): WorkerState["agent"] {
+function agentState(liveness: WorkerTracking["workers"], worker: string): WorkerState["agent"] {
   const agents = liveness.agentsOf(worker); // Unlike `nodesOf`, this includes nodes that had the name in the past.
   if (agents.length === 0) return "none";
   if (liveness.reachableNodesOf(worker).length > 0) return "running";

@@ -11,8 +11,8 @@ import type { EndpointRules } from "@patina/endpoints";
 import type { Hono } from "hono";
 import { appNames } from "../machines/app-list.js";
 import type { AppReader } from "../machines/app-reader.js";
-import { type HealthWatch, watchHealth } from "./health-census.js";
-import type { WorkerParts } from "./worker-parts.js";
+import { type HealthWatch, startHealthCensus } from "./health-census.js";
+import type { WorkerTracking } from "./worker-parts.js";
 
 /**
  * A router waits two seconds for the response. This timeout leaves enough of that for this agent to count for itself.
@@ -21,7 +21,7 @@ const COORDINATOR_TIMEOUT_MS = 800;
 
 interface Parts {
   readonly daemon: Daemon;
-  readonly workers: WorkerParts;
+  readonly workers: WorkerTracking;
   readonly appReader: AppReader;
   readonly endpointRules: EndpointRules;
 }
@@ -30,11 +30,11 @@ interface Parts {
  * Adds the route and starts the count. Returns a function that gives the latest result if this agent is the
  * coordinator.
  */
-export function serveHealth(
+export function serveUnhealthyApps(
   app: Hono,
   { daemon, workers, appReader, endpointRules }: Parts,
 ): HealthWatch["knownUnhealthyApps"] {
-  const health = watchHealth({
+  const health = startHealthCensus({
     daemon,
     availability: workers.availability,
     rules: endpointRules,
@@ -51,7 +51,7 @@ export function serveHealth(
 }
 
 /** The workers that are down, and those that an order (administrative state, such as a drain) excludes from traffic. */
-function unavailableWorkers({ database }: Daemon, { workers, availability }: WorkerParts): string[] {
+function unavailableWorkers({ database }: Daemon, { workers, availability }: WorkerTracking): string[] {
   const down = [...workers.down.keys()];
   const withOrders = [...database.orders.all().keys()];
   return [...down, ...withOrders.filter((worker) => availability.exclusionOf(worker) !== undefined)];

@@ -36,7 +36,7 @@ export class WorkerLeases {
     return this.#queue.run(async () => {
       // Step 2. Earlier tasks in the queue may have created or released this lease, so check and renew again.
       const isNewSchedulerLease = this.#schedulerRules.isNew(source);
-      if (isNewSchedulerLease) await this.#schedulerRules.makeRoom(); // Throws if there is no room.
+      if (isNewSchedulerLease) await this.#schedulerRules.makeRoomOrThrow(); // Throws if there is no room.
       this.inMemory.renew(source, report);
       // Write only this lease, so that another lease's pending write cannot make the renewal fail.
       const changes = this.#leasesDueForWriting().filter((lease) => lease.source === source);
@@ -57,12 +57,12 @@ export class WorkerLeases {
   }
 
   /** Returns the expiries that the table lacks, so that peers can be told directly even if this disk is full. */
-  unwrittenExpiries(): ReturnType<RegistrarLeases["unwritten"]> {
-    return this.inMemory.unwritten(this.#savedLeases());
+  unwrittenExpiries(): ReturnType<RegistrarLeases["unwrittenLapseMask"]> {
+    return this.inMemory.unwrittenLapseMask(this.#savedLeases());
   }
 
   #leasesDueForWriting(): readonly RegistrarState[] {
-    return this.inMemory.due(this.#savedLeases());
+    return this.inMemory.statesToWrite(this.#savedLeases());
   }
 
   #savedLeases(): RegistrarState[] {
@@ -72,6 +72,6 @@ export class WorkerLeases {
 
   #toWrites(leases: readonly RegistrarState[]): RowWrite[] {
     const { registrars, owners } = this.#daemon.database;
-    return leases.map((lease) => registrars.writing(owners.self.worker, lease));
+    return leases.map((lease) => registrars.buildWrite(owners.self.worker, lease));
   }
 }

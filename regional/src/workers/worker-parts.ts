@@ -1,15 +1,15 @@
 /**
  * Creates and connects the components with which an agent manages the workers of its region. Together they track which
  * hosts are up, hold leases, carry out drains and removals, and claim this agent's own worker name. `main.ts` and the
- * simulator each create one `WorkerParts` per agent, and call `tick` every second.
+ * simulator each create one `WorkerTracking` per agent, and call `tick` every second.
  */
-import type { HostAgent, SilentNodes, RouterReports } from "../machines/host-agent.js";
+import type { HostAgent, SavedDownNodes, RouterReports } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
-import { watchWorkers } from "./findings.js";
-import { watchOwnHost } from "./own-host-findings.js";
+import { watchWorkerFindings } from "./findings.js";
+import { watchOwnHostFindings } from "./own-host-findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnName } from "./own-name.js";
-import { OwnReturn } from "./own-return.js";
+import { OwnRemovalHandler } from "./own-return.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
 import { MachineAvailability } from "../machines/machine-availability.js";
@@ -20,10 +20,10 @@ export interface WorkerOptions {
   /** What the routers see of this region: which agents are running, and whether it is partitioned. */
   readonly routerReports: RouterReports;
   /** Remembers across restarts which nodes are down. */
-  readonly silent: SilentNodes;
+  readonly silent: SavedDownNodes;
 }
 
-export class WorkerParts {
+export class WorkerTracking {
   /** Tracks which workers are up. */
   readonly workers: Workers;
   /** Collects the reasons why machines should not get traffic. */
@@ -37,7 +37,7 @@ export class WorkerParts {
   /** Flags the workers whose latest changes may be missing here. */
   readonly #unconfirmed: UnconfirmedWorkers;
   /** Handles a removal of this host that the region decided while the host was away. */
-  readonly #ownReturn: OwnReturn;
+  readonly #ownReturn: OwnRemovalHandler;
   /** Removes other hosts that stay away for too long. */
   readonly #autoRemoval: AutoRemoval;
 
@@ -54,7 +54,7 @@ export class WorkerParts {
       isCoordinator: () => this.lifeCycle.isCoordinator,
     });
     this.ownName = new OwnName(daemon, this.workers);
-    this.#ownReturn = new OwnReturn(daemon);
+    this.#ownReturn = new OwnRemovalHandler(daemon);
     this.#autoRemoval = new AutoRemoval(daemon, this.workers, routerReports);
     // The claim to the name waits for this agent to catch up, and for older hosts of that name to go. These listeners
     // retry it without waiting for the next second.
@@ -64,8 +64,8 @@ export class WorkerParts {
     });
     daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
-    watchOwnHost(daemon, this.availability, this.ownName, this.#ownReturn);
-    watchWorkers(daemon, this.workers, this.availability, this.lifeCycle);
+    watchOwnHostFindings(daemon, this.availability, this.ownName, this.#ownReturn);
+    watchWorkerFindings(daemon, this.workers, this.availability, this.lifeCycle);
   }
 
   /**
@@ -81,7 +81,7 @@ export class WorkerParts {
   /** An expiry is normally a replicated row. One that could not be written, as on a full disk, is passed on here. */
   #tickLeases(): void {
     const unwrittenExpiries = this.registrars.tick();
-    this.availability.noteLapses(unwrittenExpiries);
+    this.availability.setUnwrittenExpiries(unwrittenExpiries);
   }
 
   /** Call it every second. */

@@ -6,20 +6,20 @@
 import { PatinaClient, serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type EndpointRules, machineIdOf, troubleOf as healthOf } from "@patina/endpoints";
+import { type EndpointRules, machineIdOf, healthOfRow as healthOf } from "@patina/endpoints";
 import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
 import { workerColumns } from "../machines/machines.js";
 import type { Workers } from "../machines/workers.js";
 import { listHosts } from "./report-hosts.js";
-import type { WorkerParts } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-parts.js";
 import { machinesOn } from "./worker-rows.js";
 
 type Report = GivenAnswer<typeof API.getWorkerReport>;
 
 interface Parts {
   readonly daemon: Daemon;
-  readonly workers: WorkerParts;
+  readonly workers: WorkerTracking;
   readonly endpointRules: EndpointRules;
 }
 
@@ -76,7 +76,7 @@ function machinesOf(
   const { found, leftOut } = machinesOn(database, worker, MACHINES_MAX);
   const instances = found.map(({ row }) => row);
   // A machine's health also depends on whether its worker is down (`hosts`), and on reasons such as a drain (`out`).
-  const { hosts, out: outOfService } = workers.availability.about(instances, workerColumns(database));
+  const { hosts, out: outOfService } = workers.availability.reasonsToAvoid(instances, workerColumns(database));
   // The type requires a region's name, but `healthOf` does not read it.
   const healthContext = { region: "", instances, hosts, ...(outOfService && { out: outOfService }) };
   const machines = found.map(({ app, row }) => {

@@ -49,7 +49,7 @@ export function machinesOn(
       BigInt(limit - found.length),
     ])) {
       const row = instanceOf(columns, values);
-      found.push({ app: String(row[database.apps.column(table) ?? "app"]), row });
+      found.push({ app: String(row[database.apps.appColumn(table) ?? "app"]), row });
     }
   }
   return { found, leftOut: total - found.length };
@@ -59,7 +59,7 @@ export function machinesOn(
  * Returns those of `workers` that have a machine. With `prefix`, a machine counts only if its id begins with that
  * prefix, and with none of the prefixes in `except`.
  */
-export function withMachines(
+export function workersHavingMachines(
   database: ReplicatedDatabase,
   workers: readonly string[],
   prefix?: string,

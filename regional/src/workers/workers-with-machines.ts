@@ -5,7 +5,7 @@
  */
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import { withMachines } from "./worker-rows.js";
+import { workersHavingMachines } from "./worker-rows.js";
 
 /** How long to cache which workers have machines. The query scans the whole table if the worker column has no index. */
 const READ_EVERY_MS = 30_000;
@@ -16,10 +16,10 @@ export class WorkersWithMachines {
 
   constructor(daemon: HostAgent, availability: MachineAvailability) {
     this.#daemon = daemon;
-    availability.onChanged(() => this.forget());
+    availability.onChanged(() => this.invalidate());
   }
 
-  forget(): void {
+  invalidate(): void {
     this.#last = undefined;
   }
 
@@ -27,7 +27,7 @@ export class WorkersWithMachines {
   among(workers: () => readonly string[]): readonly string[] {
     const nowMs = this.#daemon.now().monotonicMs;
     if (this.#last === undefined || nowMs - this.#last.atMs >= READ_EVERY_MS)
-      this.#last = { atMs: nowMs, found: withMachines(this.#daemon.database, workers()) };
+      this.#last = { atMs: nowMs, found: workersHavingMachines(this.#daemon.database, workers()) };
     return this.#last.found;
   }
 }

@@ -18,7 +18,7 @@ export async function writeRows(daemon: Pick<HostAgent, "write">, rows: readonly
 }
 
 /** Splits rows into batches that each fit into one transaction. */
-export function inTransactions<T>(rows: readonly T[]): T[][] {
+export function splitIntoBatches<T>(rows: readonly T[]): T[][] {
   return Array.from({ length: Math.ceil(rows.length / DELETED_MAX) }, (_, n) =>
     rows.slice(n * DELETED_MAX, (n + 1) * DELETED_MAX),
   );

@@ -31,7 +31,7 @@ async function writeAll({ driver }: BenchAgent): Promise<void> {
 /** Resolves once the agent can exchange frames with the receiver. */
 async function connected({ driver }: BenchAgent): Promise<void> {
   return new Promise((resolve) => {
-    driver.observe(() => {
+    driver.observeSteps(() => {
       if (driver.agent.reachable().length > 0) resolve();
     });
   });

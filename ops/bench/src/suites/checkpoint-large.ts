@@ -15,7 +15,7 @@ import {
   readChain,
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
-import { beginFrom } from "@patina/backup";
+import { rebuildDataDir } from "@patina/backup";
 import { Database } from "@patina/sqlite";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
@@ -163,7 +163,7 @@ async function restoreFigures(objects: ObjectStore, dir: string): Promise<Figure
   const phases = new Map<Progress["phase"], number>();
   let [lastMs, now]: [number, Progress["phase"]] = [systemNow().monotonicMs, "fetch"];
   const began = lastMs;
-  await beginFrom({
+  await rebuildDataDir({
     objects,
     branches: [chain],
     nodeDir: join(dir, "restored"),

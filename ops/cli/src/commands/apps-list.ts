@@ -9,7 +9,7 @@ import { findFleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
 
 type Page = Answer<typeof API.listAppHealth>;
 
@@ -42,7 +42,7 @@ export function addAppList(apps: Command): void {
 
 async function listApps(options: Flags): Promise<void> {
   const { limit, after, health } = options;
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const agent = await findFleetAgent(fleet);
   // Unfiltered JSON is sorted by name, because a script that pages through it could otherwise miss an app whose health
   // changes between two pages.

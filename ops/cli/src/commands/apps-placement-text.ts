@@ -5,7 +5,7 @@
  */
 import { printable } from "@patina/base";
 import type { Answer, API } from "@patina/contract";
-import { defaultEndpointRules, type MachineRow, demotedRows, reasonFor } from "@patina/endpoints";
+import { defaultEndpointRules, type MachineRow, demotedRows, rowOutOfServiceReason } from "@patina/endpoints";
 import { pc } from "../colours.js";
 import { renderTable } from "../output.js";
 
@@ -40,7 +40,7 @@ function machineRows(placed: PlacedRegion): unknown[][] {
   // These machines get no traffic because their host's latest changes may be missing, and others can replace them.
   const unconfirmed = demotedRows(placed, defaultEndpointRules);
   const rows = instances.slice(0, INSTANCES_SHOWN).map((row) => {
-    const noTrafficReason = unconfirmed.has(row) ? "unconfirmed" : reasonFor(placed, row);
+    const noTrafficReason = unconfirmed.has(row) ? "unconfirmed" : rowOutOfServiceReason(placed, row);
     return [region, row["id"], row["state"], workerCell(row, noTrafficReason), row["address"]];
   });
   const omitted = instances.length - rows.length;

@@ -8,16 +8,16 @@ import { authorizedFetch } from "@patina/api/client";
 import { AppError, type ErrorCode, EXIT } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
 import { API, urlOf } from "@patina/contract";
-import { defaultEndpointRules, formatAddress, healthOf, isAllFailing, listMachines } from "@patina/endpoints";
+import { defaultEndpointRules, formatAddress, countByHealth, isAllFailing, listMachines } from "@patina/endpoints";
 import { explainCommand } from "@patina/health";
 import { entryAgentOf, type Fleet } from "@patina/operator";
 import { pc } from "../colours.js";
 import { note, print, printJson, printText } from "../output.js";
 import { type PlacementDocument, placementText } from "./apps-placement-text.js";
 import { resolvePast } from "./history.js";
-import { type CommonOptions, fleetToRead } from "./options.js";
+import { type CommonOptions, loadFleetForReading } from "./options.js";
 import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.js";
-import { onSameFleet } from "./suggestions.js";
+import { addFleetFlag } from "./suggestions.js";
 
 interface ResolveFlags extends CommonOptions {
   readonly near?: string;
@@ -32,7 +32,7 @@ interface ResolveFlags extends CommonOptions {
 export async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (options.watch === true) return watchApp(app, options);
   if (options.at !== undefined) return resolvePast(app, options.at, options);
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   // `kind` says who answers the lookup:
   // - "routers": a router, which is the normal case.
   // - "standalone": a worker of a fleet that has one region and no routers.
@@ -44,7 +44,7 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
   warnOfFailingRegions(placement);
   const hasEndpoints = (placement.endpoints ?? []).length > 0;
   if (options.output === "table" && !hasEndpoints)
-    note(`No endpoints were found. To see why, run \`${onSameFleet(explainCommand(app), options)}\`.`);
+    note(`No endpoints were found. To see why, run \`${addFleetFlag(explainCommand(app), options)}\`.`);
   // If a worker stands in for the routers, some regions may be unknown here, so a valid `--near` could look wrong.
   if (options.near !== undefined && kind !== "workers") noteUnknownRegion(fleet, options.near);
   if (placement.result === "absent") process.exitCode = EXIT.absent;
@@ -65,7 +65,7 @@ function placementQuery(options: ResolveFlags, answeredBy: ResolvingAgent["kind"
 
 function warnOfFailingRegions({ regions }: PlacementDocument): void {
   for (const region of regions) {
-    const health = healthOf(listMachines([region], defaultEndpointRules));
+    const health = countByHealth(listMachines([region], defaultEndpointRules));
     if (!isAllFailing(health)) continue;
     const text = `no machine passes its checks in ${region.region}: ${health.failing} failing, ${health.silent} unreachable`;
     note(`${pc.yellow("warning")} ${text}`);
@@ -83,7 +83,7 @@ function noteUnknownRegion(fleet: Fleet, near: string): void {
  */
 export async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   // `entryAgent` is set if the command uses a tunnel or a local socket, and is then the only reachable agent.
   const entryAgent = entryAgentOf(fleet);
   const { agents } = await resolvingAgent(fleet, app, near);

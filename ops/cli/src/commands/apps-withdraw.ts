@@ -8,9 +8,9 @@ import { PatinaClient } from "@patina/api/client";
 import { messageOf, EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOf, bestQueryTargets } from "@patina/operator";
-import { confirmPlan, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
-import { type CommonOptions, fleetOf } from "./options.js";
+import { type CommonOptions, loadFleet } from "./options.js";
 
 const COUNT_TIMEOUT_MS = 3000;
 
@@ -19,7 +19,7 @@ const COUNT_TIMEOUT_MS = 3000;
  * become the publisher.
  */
 export async function withdrawApps(options: CommonOptions & DestructiveFlags & { region: string }): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const agents = agentsOf(fleet, options.region);
   if ((await bestQueryTargets(fleet)).kind === "standalone")
     note("A standalone fleet has no index, so its apps disappear with their rows and need no confirmation.");
@@ -29,7 +29,11 @@ export async function withdrawApps(options: CommonOptions & DestructiveFlags & {
   );
   // Each agent reports how many removals it is holding back. These are the same apps, so the counts are not added up.
   const heldBackApps = Math.max(0, ...publishers.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
-  if (!(await confirmPlan(options, [`remove ${counted(heldBackApps, "app")} of ${options.region} from the index`])))
+  if (
+    !(await confirmOrReportDryRun(options, [
+      `remove ${counted(heldBackApps, "app")} of ${options.region} from the index`,
+    ]))
+  )
     return;
   const confirmations = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
   const outcomes = await Promise.allSettled(confirmations);

@@ -3,7 +3,7 @@
  * implemented in its own file.
  */
 import { type Command, Option } from "commander";
-import { destructive } from "../operations/destructive.js";
+import { withDestructiveOptions } from "../operations/destructive.js";
 import { addAppList } from "./apps-list.js";
 import { resolveApp, watchApp } from "./apps-resolve.js";
 import { withdrawApps } from "./apps-withdraw.js";
@@ -53,7 +53,7 @@ export function addApps(program: Command): void {
     add(apps);
     add(program, { hidden: true });
   }
-  destructive(withCommon(apps.command("withdraw")))
+  withDestructiveOptions(withCommon(apps.command("withdraw")))
     .description("confirm that a region lost many apps at once, and remove them from the index")
     .requiredOption("--region <region>", "the region whose apps are really gone")
     .action(withdrawApps);

@@ -14,7 +14,7 @@ const OTHER_WORKER_TIMEOUT_MS = 2000;
  * Sends `request` to an agent that knows the whole fleet. If that agent is a worker and its response is incomplete,
  * tries a few other workers. Returns the first complete response, or else the original one.
  */
-export async function askJournals<T>(
+export async function queryHistoryWithFallback<T>(
   fleet: Fleet,
   request: (client: PatinaClient) => Promise<T>,
   isComplete: (answer: T) => boolean,

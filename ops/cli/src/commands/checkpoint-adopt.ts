@@ -9,9 +9,9 @@ import { AppError } from "@patina/base";
 import { claimStore } from "@patina/checkpoint";
 import { openStore, PLAINTEXT } from "@patina/backup";
 import { type Command, Option } from "commander";
-import { authoritiesIn } from "../contexts/claimant.js";
+import { readCaFingerprints } from "../contexts/claimant.js";
 import { note } from "../output.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 
 export function addCheckpointAdopt(checkpoint: Command): void {
   // With `formerPlace`, the region is also accepted as an argument after the URL, instead of with `--region`.
@@ -27,7 +27,7 @@ export function addCheckpointAdopt(checkpoint: Command): void {
         "PATINA_CHECKPOINT_KEY_FILE",
       ),
     )
-    .action(inRegion(adopt));
+    .action(passRegionTo(adopt));
 }
 
 async function adopt(
@@ -36,7 +36,7 @@ async function adopt(
   { ca, plaintext, keyFile }: { ca?: string; plaintext?: boolean; keyFile?: string },
 ): Promise<void> {
   // All fleets without TLS share the identity `PLAINTEXT`, which has a placeholder for a CA.
-  const newOwner = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };
+  const newOwner = plaintext === true ? PLAINTEXT : { authorities: readCaFingerprints(ca ?? ""), nodes: [] };
   const isCaFileMissing = newOwner.authorities.length === 0;
   if (isCaFileMissing) {
     throw new AppError("bad-request", ca === undefined ? "--ca is missing" : `--ca: there is no file ${ca}`, {

@@ -57,11 +57,14 @@ export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
 }
 
 /** Fetches a cluster's checkpoint notes. Returns undefined if no member is reachable. */
-export async function notesOf(fleet: Fleet, cluster: string): Promise<readonly CheckpointNote[] | undefined> {
+export async function fetchCheckpointNotes(
+  fleet: Fleet,
+  cluster: string,
+): Promise<readonly CheckpointNote[] | undefined> {
   return (await backupStatusOf(fleet, cluster))?.notes;
 }
 
-/** Like `notesOf`, but also returns how long changes have been waiting for a checkpoint. */
+/** Like `fetchCheckpointNotes`, but also returns how long changes have been waiting for a checkpoint. */
 export async function backupStatusOf(
   fleet: Fleet,
   cluster: string,

@@ -19,7 +19,7 @@ import { namedStore } from "@patina/restore";
 import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf } from "./checkpoint-clusters.js";
-import { fleetToRead, withCommon } from "./options.js";
+import { loadFleetForReading, withCommon } from "./options.js";
 
 export function addCheckpointDoctor(checkpoint: Command): void {
   withCommon(checkpoint.command("doctor"))
@@ -37,7 +37,7 @@ async function storeToTest(given: string | undefined, flags: ClusterFlags): Prom
     throw new AppError("bad-request", "a URL cannot be combined with --region or --global", {
       hint: "Name either the store or the cluster.",
     });
-  const fleet = await fleetToRead(flags);
+  const fleet = await loadFleetForReading(flags);
   const clusters = [...clustersOf(fleet, flags), ...(isClusterSelected ? [] : [GLOBAL_CLUSTER])];
   const [url, ...others] = new Set(clusters.flatMap((cluster) => namedStore(fleet, cluster) ?? []));
   if (url === undefined)

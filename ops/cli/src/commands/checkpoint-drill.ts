@@ -8,7 +8,7 @@ import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable, seconds } from "../output.js";
 import { findClusterAgent, type ClusterFlags, clustersOf, withClusterOptions } from "./checkpoint-clusters.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
 
 /** This is long enough to restore any amount of data that fits on a worker. */
@@ -24,7 +24,7 @@ export function addCheckpointDrill(checkpoint: Command): void {
 }
 
 export async function drill(id: string, options: ClusterFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const proofs: Proof[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const client = await findClusterAgent(fleet, cluster);

@@ -13,7 +13,7 @@ import { systemNow } from "@patina/system";
 import { pc } from "../colours.js";
 import { print, renderTable, seconds } from "../output.js";
 import { type ClusterFlags, clustersOf, expectedInStore, backupStatusOf } from "./checkpoint-clusters.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 
 /** One cluster in the JSON output of `info`. Fields may be added, but existing ones must keep their meaning. */
 interface Info {
@@ -43,7 +43,7 @@ interface Info {
 }
 
 export async function info(options: ClusterFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const infos: Info[] = [];
   for (const cluster of clustersOf(fleet, options)) infos.push(await summariseBackups(fleet, cluster));
   print(options.output, infos, () =>

@@ -8,16 +8,16 @@
 import { AppError, asAppError } from "@patina/base";
 import { KEY_COPIES, keyCopiesIn, type KeyRing, openKeyRecords, readKeyRing } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
-import { keyUsers, locateFleetStore, storesOf, surveyFleet } from "@patina/restore";
+import { describeHostsOnOldKeys, locateFleetStore, storesOf, surveyFleet } from "@patina/restore";
 import { note } from "../output.js";
-import { type CommonOptions, namedFleet } from "./options.js";
+import { type CommonOptions, loadSpecifiedFleet } from "./options.js";
 
 /**
  * Returns the fleet whose agents must have the new key before the old ones are retired. Returns undefined if the user
  * specified none, or if it cannot be loaded and `--force` is set.
  */
 export async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
-  return namedFleet(options).catch((thrown: unknown) => {
+  return loadSpecifiedFleet(options).catch((thrown: unknown) => {
     const isUnnamed = asAppError(thrown).code === "fleet-unknown" && options.fleet === undefined;
     if (!isUnnamed && options.force !== true) throw thrown;
     return undefined;
@@ -29,7 +29,7 @@ export async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet:
   if (fleet === undefined)
     return note("No fleet was specified, so the command did not check whether agents still need an old key.");
   const isFleetStore = storesOf(fleet).includes(url);
-  const hostsLackingKey = keyUsers(
+  const hostsLackingKey = describeHostsOnOldKeys(
     await surveyFleet(fleet),
     keys.map(({ id }) => id),
     isFleetStore,
@@ -48,7 +48,7 @@ export async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet:
  * Tells the operator if a store has fewer intact key records than it should. This does not fail a verification, because
  * every checkpoint is still readable, and stores written by earlier releases have only one record.
  */
-export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): Promise<void> {
+export async function warnOfMissingKeyCopies(fleet: Fleet, clusters: readonly string[]): Promise<void> {
   const located = await Promise.all(clusters.map(async (it) => locateFleetStore(fleet, it)));
   for (const [url, keyFile] of new Map(located.map((it) => [it.store, it.keyFile]))) {
     if (keyFile === undefined) continue;

@@ -9,7 +9,7 @@ import { AppError, asAppError, must } from "@patina/base";
 import { type Fleet, GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { type KeyOwner, locateFleetStore } from "@patina/restore";
 import { fleetInFiles } from "../contexts/fleet-files.js";
-import { type CommonOptions, fleetOf, namedFleet } from "./options.js";
+import { type CommonOptions, loadFleet, loadSpecifiedFleet } from "./options.js";
 
 export async function rotationTarget(
   url: string | undefined,
@@ -34,10 +34,10 @@ export async function rotationTarget(
  * Finds the fleet that uses the key file. The result is certain if the file is in that fleet's directory. Otherwise the
  * user's selected fleet is a guess. A failure to load that one is ignored, because adding a key works without a fleet.
  */
-export async function findKeyOwner(keyFile: string, options: CommonOptions): Promise<KeyOwner | undefined> {
+export async function findFleetUsingKeyFile(keyFile: string, options: CommonOptions): Promise<KeyOwner | undefined> {
   const owner = await fleetBesideKeyFile(keyFile);
   if (owner !== undefined) return { fleet: owner, isCertain: true };
-  const likelyOwner = await namedFleet(options).catch(() => undefined);
+  const likelyOwner = await loadSpecifiedFleet(options).catch(() => undefined);
   return likelyOwner && { fleet: likelyOwner, isCertain: false };
 }
 
@@ -60,7 +60,7 @@ async function fleetBesideKeyFile(keyFile: string | undefined): Promise<Fleet | 
 
 async function fleetFromOptions(url: string | undefined, options: CommonOptions): Promise<Fleet> {
   try {
-    return await fleetOf(options);
+    return await loadFleet(options);
   } catch (thrown) {
     // A user who gave a URL may have no fleet at all, so ask for the key file instead.
     if (url !== undefined && asAppError(thrown).code === "fleet-unknown") throw noKeyFile();

@@ -14,7 +14,7 @@
 import { existsSync } from "node:fs";
 import { AppError, must } from "@patina/base";
 import {
-  findStoreKey,
+  loadStoreKey,
   hasCheckpoints,
   isRotated,
   type KeyRing,
@@ -27,14 +27,14 @@ import {
   withNewKey,
 } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { refuseUnusedStore } from "@patina/restore";
+import { assertRightStoreToRotate } from "@patina/restore";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
-import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { note } from "../output.js";
 import { fleetToCheck, assertOldKeysUnused } from "./checkpoint-key-checks.js";
-import { rotationTarget, findKeyOwner } from "./checkpoint-key-target.js";
+import { rotationTarget, findFleetUsingKeyFile } from "./checkpoint-key-target.js";
 import { type CommonOptions, withCommon } from "./options.js";
 
 interface RotateFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
@@ -57,7 +57,7 @@ export function addCheckpointKeys(checkpoint: Command): void {
     .argument("<file>")
     .option("--encrypt", "create a key that encrypts checkpoints, instead of only signing them")
     .action(keygen);
-  destructive(withCommon(checkpoint.command("rotate-key")), { onlyWith: "retire" })
+  withDestructiveOptions(withCommon(checkpoint.command("rotate-key")), { onlyWith: "retire" })
     .description("add a new key to a checkpoint store and its key file, or retire the old keys")
     .argument("[url]", "the URL of the checkpoint store (default: the fleet's store)")
     .option("--key-file <file>", "the store's key file, which receives the new key (default: the fleet's)")
@@ -84,12 +84,12 @@ async function rotate(givenUrl: string | undefined, options: RotateFlags): Promi
   // An earlier rotation is unfinished if the file's current key does not open the store yet.
   const isLastRotationFinished = await isRotated(objects, ring);
   if (options.retire === true && !isLastRotationFinished) throw rotationUnfinishedError(url, keyFile);
-  // `findStoreKey` returns undefined for an empty store. It throws if the store opens with none of the file's keys.
-  const hasStoreKey = (await findStoreKey(objects, ring)) !== undefined;
+  // `loadStoreKey` returns undefined for an empty store. It throws if the store opens with none of the file's keys.
+  const hasStoreKey = (await loadStoreKey(objects, ring)) !== undefined;
   // If a fleet uses this key file, reject a store that the fleet does not use. Rotating such a store would end with
   // deleting the old keys from the file, while the fleet's real store still opens only with those keys.
-  const fleetUsingKeyFile = await findKeyOwner(keyFile, options);
-  if (fleetUsingKeyFile !== undefined) await refuseUnusedStore(objects, ring, fleetUsingKeyFile);
+  const fleetUsingKeyFile = await findFleetUsingKeyFile(keyFile, options);
+  if (fleetUsingKeyFile !== undefined) await assertRightStoreToRotate(objects, ring, fleetUsingKeyFile);
   if (!(await hasCheckpoints(objects)))
     note(
       `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that store.`,
@@ -120,12 +120,12 @@ async function retireKeys({ url, objects, keyFile, ring }: Rotation, options: Ro
   if (options.force !== true) await assertOldKeysUnused(objects.url, ring, fleet);
   const [currentKey, ...oldKeys] = ring.keys;
   const oldKeyIds = oldKeys.map(({ id }) => id).join(", ") || "(none)";
-  if (!(await confirmPlan(options, [`delete the keys ${oldKeyIds} from ${keyFile} and from ${url}`]))) return;
+  if (!(await confirmOrReportDryRun(options, [`delete the keys ${oldKeyIds} from ${keyFile} and from ${url}`]))) return;
 
   const noAgents = { regions: {}, global: [] };
-  const audit = new ReportedEvent(fleet ?? noAgents, GLOBAL_CLUSTER, "rotate-key", objects.url);
+  const audit = new CommandAuditEvent(fleet ?? noAgents, GLOBAL_CLUSTER, "rotate-key", objects.url);
   await audit.begin("The current key still opens the store. Run the command again to delete the remaining old keys.");
-  await audit.around(async () => {
+  await audit.runAndRecordOutcome(async () => {
     // The store should hold several copies of the wrapped store key, but an earlier release wrote only one copy.
     // Rewrapping adds any missing copies.
     await rewrapStoreKey(objects, ring, newBytes);

@@ -9,7 +9,7 @@ import { entryAgentOf, entryAgentsOf, type Fleet, isLocalSocket } from "@patina/
 import { openFleetStore } from "@patina/restore";
 import { note, print, renderTable } from "../output.js";
 import { findClusterAgent, type ClusterFlags, clustersOf } from "./checkpoint-clusters.js";
-import { fleetToRead } from "./options.js";
+import { loadFleetForReading } from "./options.js";
 
 export async function list(url: string | undefined, options: ClusterFlags & { keyFile?: string }): Promise<void> {
   const byCluster = url === undefined ? await listOfFleet(options) : await listAt(url, options);
@@ -26,7 +26,7 @@ export async function list(url: string | undefined, options: ClusterFlags & { ke
 }
 
 async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const clusters = clustersOf(fleet, options);
   if (isLocalSocket(entryAgentOf(fleet)?.through)) return listThroughLocalAgents(fleet, clusters);
   const byCluster = new Map<string, CatalogEntry[]>();

@@ -6,16 +6,21 @@
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
-import { askAgents, openFleetStore } from "@patina/restore";
+import { findRunningAgents, openFleetStore } from "@patina/restore";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { operatorClaimant } from "../contexts/claimant.js";
-import { destructive, type DestructiveFlags, announcePlan, dryRunUnlessYes } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { storeOwnershipEvidence } from "../contexts/claimant.js";
+import {
+  withDestructiveOptions,
+  type DestructiveFlags,
+  confirmUnlessDryRun,
+  dryRunUnlessYes,
+} from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { print, renderTable } from "../output.js";
-import { type ClusterFlags, clustersOf, notesOf, withClusterOptions } from "./checkpoint-clusters.js";
-import { fleetOf } from "./options.js";
+import { type ClusterFlags, clustersOf, fetchCheckpointNotes, withClusterOptions } from "./checkpoint-clusters.js";
+import { loadFleet } from "./options.js";
 
 interface PruneFlags extends ClusterFlags, Omit<DestructiveFlags, "output"> {
   readonly policy: RetentionName;
@@ -23,7 +28,7 @@ interface PruneFlags extends ClusterFlags, Omit<DestructiveFlags, "output"> {
 }
 
 export function addCheckpointPrune(checkpoint: Command): void {
-  destructive(withClusterOptions(checkpoint.command("prune")), { needsYes: true })
+  withDestructiveOptions(withClusterOptions(checkpoint.command("prune")), { needsYes: true })
     .description("show which checkpoints the retention policy would delete, and why; add --yes to prune them")
     .addOption(
       new Option("--policy <name>", "the retention policy, which decides how long checkpoints are kept")
@@ -37,14 +42,14 @@ export function addCheckpointPrune(checkpoint: Command): void {
 async function run(options: PruneFlags): Promise<void> {
   if (options.yes === true && options.dryRun === true)
     throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Use only one of them." });
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const { policy, force = false } = options;
   const clusters = clustersOf(fleet, options);
   const plan = clusters.map(
     (it) =>
       `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} no longer keeps`,
   );
-  const isRealRun = await announcePlan(dryRunUnlessYes(options), plan);
+  const isRealRun = await confirmUnlessDryRun(dryRunUnlessYes(options), plan);
   const reports: PruneReport[] = [];
   for (const cluster of clusters) reports.push(await pruneCluster(fleet, cluster, { policy, force, isRealRun }));
   print(options.output, reports, () => reports.map(textOf).join("\n"));
@@ -59,22 +64,22 @@ async function pruneCluster(
 ): Promise<PruneReport> {
   // A wrong store URL must not delete another fleet's backups. In a real run, `change` therefore makes `openFleetStore`
   // compare the store's recorded owner with this fleet's identity (`claimant`).
-  const claimant = operatorClaimant(fleet, cluster);
+  const claimant = storeOwnershipEvidence(fleet, cluster);
   const change = isRealRun
-    ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const)
+    ? ({ work: "prune", claimant, running: await findRunningAgents(fleet, cluster) } as const)
     : undefined;
   const objects = await openFleetStore(fleet, cluster, { change });
 
   // Notes are the members' own records of their checkpoints, which reveal any that the store has lost.
-  const notes = await notesOf(fleet, cluster);
+  const notes = await fetchCheckpointNotes(fleet, cluster);
   const needsNotes = isRealRun && !force;
   if (needsNotes && notes === undefined) throw noMemberError(cluster);
   const notedIds = (notes ?? []).map(({ manifest }) => manifest);
 
   const runId = newDbId().slice(0, 8);
-  const audit = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
+  const audit = new CommandAuditEvent(fleet, cluster, "prune", `by the policy ${policy}`);
   if (isRealRun) await audit.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
-  return audit.around(
+  return audit.runAndRecordOutcome(
     async () => prune({ objects, cluster, policy, noted: notedIds, by: runId, isDryRun: !isRealRun, force }),
     (report) => eventOutcomeOf(report, force),
   );

@@ -6,7 +6,7 @@
  * In a report, `chain` is the checkpoint and those that it builds on, `findings` are the problems, and `spared` are
  * the damaged objects that have an intact copy.
  */
-import { restoreAside, verifyByRestore } from "@patina/backup";
+import { withTemporaryRestore, verifyByRestore } from "@patina/backup";
 import { AppError, EXIT } from "@patina/base";
 import {
   type Finding,
@@ -18,20 +18,20 @@ import {
   type VerifyReport,
 } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
-import { openFleetStore, testRestorePrefix } from "@patina/restore";
+import { openFleetStore, prepareTempDirPrefix } from "@patina/restore";
 import { pc } from "../colours.js";
 import { type OutputFormat, print, renderTable } from "../output.js";
-import { type ClusterFlags, clustersOf, expectedInStore, notesOf } from "./checkpoint-clusters.js";
+import { type ClusterFlags, clustersOf, expectedInStore, fetchCheckpointNotes } from "./checkpoint-clusters.js";
 import { findCheckpoint } from "./checkpoint-find.js";
-import { noteKeyCopies } from "./checkpoint-key-checks.js";
-import { fleetOf } from "./options.js";
+import { warnOfMissingKeyCopies } from "./checkpoint-key-checks.js";
+import { loadFleet } from "./options.js";
 
 interface ClusterReport extends VerifyReport {
   readonly cluster: string;
 }
 
 export async function verify(id: string, options: ClusterFlags & { quick?: boolean }): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   // An id belongs to one cluster; `latest` or a time selects a checkpoint in each cluster.
   const isCheckpointId = partsOfId(id) !== undefined;
   const clusters = isCheckpointId ? [(await findCheckpoint(fleet, id, options)).cluster] : clustersOf(fleet, options);
@@ -51,7 +51,7 @@ export async function verify(id: string, options: ClusterFlags & { quick?: boole
     const report = clusters.length > 1 ? await reportIfMissing(id, verifying) : await verifying;
     reports.push({ cluster, ...report });
   }
-  await noteKeyCopies(fleet, clusters);
+  await warnOfMissingKeyCopies(fleet, clusters);
   printFindings(options.output, id, reports);
 }
 
@@ -60,7 +60,7 @@ export async function verify(id: string, options: ClusterFlags & { quick?: boole
  * reveal such a loss.
  */
 async function lostCheckpoints(fleet: Fleet, cluster: string, objects: ObjectStore): Promise<Finding[]> {
-  const notes = (await notesOf(fleet, cluster)) ?? [];
+  const notes = (await fetchCheckpointNotes(fleet, cluster)) ?? [];
   const listed = new Set((await listCheckpoints(objects, cluster)).map(({ id }) => id));
   return expectedInStore(notes)
     .filter((id) => !listed.has(id))
@@ -69,7 +69,7 @@ async function lostCheckpoints(fleet: Fleet, cluster: string, objects: ObjectSto
 
 async function testRestore(objects: ObjectStore, cluster: string, id: string): Promise<VerifyReport> {
   return verifyByRestore(objects, cluster, id, async (chain) =>
-    restoreAside({ objects, chain, prefix: testRestorePrefix(), isTest: true }, () => undefined),
+    withTemporaryRestore({ objects, chain, prefix: prepareTempDirPrefix(), isTest: true }, () => undefined),
   );
 }
 

@@ -21,7 +21,7 @@ import { list } from "./checkpoint-list.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
 import { addCheckpointShare } from "./checkpoint-share.js";
 import { verify } from "./checkpoint-verify.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
 
 export function addCheckpoint(program: Command): void {
@@ -73,7 +73,7 @@ export function addCheckpoint(program: Command): void {
 }
 
 async function create(options: ClusterFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const taken: Manifest[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const client = await findClusterAgent(fleet, cluster);
@@ -87,7 +87,7 @@ async function create(options: ClusterFlags): Promise<void> {
 }
 
 async function show(id: string, options: ClusterFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const { manifest } = await findCheckpoint(fleet, id, options);
   print(options.output, manifest, () => {
     const tables = renderTable(

@@ -9,7 +9,7 @@ import { assertMayRead, compareCatalogs, ConsulApi, datacentersOf, isNamedBy } f
 import type { Command } from "commander";
 import { note, print } from "../output.js";
 import { type Result, comparisonText } from "./consul-text.js";
-import { collect, type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
+import { collect, type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "./options.js";
 
 interface CompareFlags extends CommonOptions {
   readonly region?: string;
@@ -37,7 +37,12 @@ export function addConsul(program: Command): void {
       "do not fail for this difference, such as query:db or 'NodeMeta:*' (repeatable)",
       collect,
     )
-    .option("--within <seconds>", "how long a difference must persist before it is reported", secondsIn, WITHIN_SECONDS)
+    .option(
+      "--within <seconds>",
+      "how long a difference must persist before it is reported",
+      parseSecondsOption,
+      WITHIN_SECONDS,
+    )
     .action(compare);
 }
 
@@ -45,7 +50,7 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
   if (flags.datacenter !== undefined && flags.region === undefined)
     throw new AppError("bad-request", "--datacenter needs a region", { hint: "Add --region REGION." });
   const consul = new ConsulApi(process.env);
-  const fleet = await fleetOf(flags);
+  const fleet = await loadFleet(flags);
   const datacenters = await datacentersOf(consul);
   const selectedDatacenter = flags.datacenter ?? flags.region;
   if (selectedDatacenter !== undefined && !datacenters.includes(selectedDatacenter))

@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api/client";
 import type { Endpoint } from "@patina/endpoints";
 import { expect, onTestFinished, test } from "vitest";
 import { effectOnApp } from "./drain-app-effect.js";
-import { effectOf } from "./drain-effect.js";
+import { predictDrainEffect } from "./drain-effect.js";
 
 /** Such as `iad-1:primary`. */
 function endpoint(text: string): Endpoint {
@@ -52,7 +52,7 @@ test("one broken connection leaves one app unchecked, and the others are still r
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const find = async () => new PatinaClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  expect(await effectOf(find, ["blog", "broken", "shop"], { region: "iad", worker: "iad-1" })).toMatchObject({
+  expect(await predictDrainEffect(find, ["blog", "broken", "shop"], { region: "iad", worker: "iad-1" })).toMatchObject({
     only_here: ["blog"],
     unchecked: { apps: ["broken"], checked: 2 },
   });

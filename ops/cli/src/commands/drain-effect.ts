@@ -36,7 +36,7 @@ export interface Effect {
 const NAMED_MAX = 20;
 
 /** Adds `--dry-run` and `--force`. The parameter `force` is the help text for the latter. */
-export function withEffect(command: Command, force: string): Command {
+export function withDryRunAndForce(command: Command, force: string): Command {
   return command
     .option(
       "--dry-run",
@@ -49,7 +49,7 @@ export function withEffect(command: Command, force: string): Command {
  * Looks up each app, and computes the effect of draining all the targets together. `find` returns the agent to query,
  * which is a router or a worker.
  */
-export async function effectOf(
+export async function predictDrainEffect(
   find: () => Promise<PatinaClient>,
   apps: readonly string[],
   ...drained: readonly DrainTarget[]

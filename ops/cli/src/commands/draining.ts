@@ -43,7 +43,7 @@ const TIMEOUT_MS = 60_000;
 const PROBE_TIMEOUT_MS = 2000;
 const RETRY_AFTER_MS = 1000;
 
-export function duration(text: string): number {
+export function parseDurationOption(text: string): number {
   const ms = durationMs(text);
   if (ms === undefined) throw new InvalidArgumentError("Write a time such as 30s or 10m.");
   return ms;
@@ -51,7 +51,7 @@ export function duration(text: string): number {
 
 export function withWait(command: Command): Command {
   const time = (flags: string, help: string, ms: number): Option =>
-    new Option(flags, help).argParser(duration).default(ms, `${ms / 1000}s`);
+    new Option(flags, help).argParser(parseDurationOption).default(ms, `${ms / 1000}s`);
   return command
     .option("--wait", "wait until the machines have left all endpoint lists and the grace period has passed")
     .addOption(time("--grace <time>", "with --wait: extra time for DNS caches and proxies to update", GRACE_MS))
@@ -112,7 +112,7 @@ async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: 
  * machines after the timeout. Unreachable routers cause only a warning, so that hosts can shut down during a router
  * outage.
  */
-export async function drainWith<T extends Progress>(sendDrain: SendDrain<T>, flags: WaitFlags): Promise<T> {
+export async function drainAndWaitIfAsked<T extends Progress>(sendDrain: SendDrain<T>, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return sendDrain({});
   const deadlineMs = monotonicMs() + flags.timeout;
   let stillListing: string[];

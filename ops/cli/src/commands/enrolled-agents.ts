@@ -6,7 +6,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
-import { type Fleet, type FleetAgent, learnApi, mapLimited } from "@patina/operator";
+import { type Fleet, type FleetAgent, rememberClusterOfUrl, mapLimited } from "@patina/operator";
 import { contextUrl } from "../contexts/contexts.js";
 import { rememberedFleet } from "../contexts/remembered-fleets.js";
 
@@ -19,7 +19,7 @@ const ASKED_MAX = 20;
  * addresses from the routers and from the operator's context. It never queries the agent at `distrusted`, which is the
  * host being revoked. The operator's credentials must already be loaded (`useCaller`).
  */
-export async function withEnrolled(fleet: Fleet, region: string, distrusted: string): Promise<Fleet> {
+export async function discoverEnrolledAgents(fleet: Fleet, region: string, distrusted: string): Promise<Fleet> {
   const listed = fleet.regions[region] ?? [];
   const apis = listed.map(({ api }) => api);
   const membersAtAny = async (candidates: readonly string[]): Promise<string[] | undefined> => {
@@ -35,13 +35,13 @@ export async function withEnrolled(fleet: Fleet, region: string, distrusted: str
     .filter((api) => !apis.includes(api))
     .map((api) => ({ name: new URL(api).host, api }));
   // Record each new agent's region, so that requests to it use that region's credential.
-  for (const { api } of enrolled) learnApi(api, region);
+  for (const { api } of enrolled) rememberClusterOfUrl(api, region);
   return { ...fleet, regions: { ...fleet.regions, [region]: [...listed, ...enrolled] } };
 }
 
 /** Returns the API URLs of the members that this agent sees running. Throws if it belongs to another cluster. */
 async function membersAt(api: string, region: string): Promise<string[]> {
-  learnApi(api, region);
+  rememberClusterOfUrl(api, region);
   const { cluster, self, members } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listMembers);
   if (cluster.name !== region) throw new Error(`${api} belongs to ${cluster.name}`);
   return [self, ...members].flatMap(({ state, meta }) =>

@@ -9,10 +9,10 @@ import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnr
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
 import { pendingRestoreAt } from "./pending-restore.js";
 import { globalOption } from "./region-option.js";
-import { TIME_HELP, timeParameter } from "./typed-times.js";
+import { TIME_HELP, parseTimeForApi } from "./typed-times.js";
 
 type Event = Answer<typeof API.listEvents>["events"][number] & { readonly cluster: string };
 
@@ -29,7 +29,7 @@ export function addEvents(program: Command): void {
   withCommon(program.command("events").description("show the audit log of who did what, when and why, newest first"))
     .option("--region <region>", "show only this region's events (default: all regions and the global tier)")
     .addOption(globalOption())
-    .option("--since <time>", `show events since ${TIME_HELP}`, timeParameter)
+    .option("--since <time>", `show events since ${TIME_HELP}`, parseTimeForApi)
     .option("--action <action>", "show only this action, such as rollback, drain, revoke or delete")
     .option("--limit <count>", "the maximum number of events to show", limitUpTo(EVENTS_PAGE.max), SHOWN)
     .action(events);
@@ -43,7 +43,7 @@ export function limitUpTo(max: number): (text: string) => number {
 }
 
 async function events(flags: Flags): Promise<void> {
-  const fleet = await fleetToRead(flags);
+  const fleet = await loadFleetForReading(flags);
   const allClusters = [...Object.keys(fleet.regions), ...(fleet.global.length === 0 ? [] : [GLOBAL_CLUSTER])];
   const lists = (flags.region === undefined ? allClusters : [flags.region]).map(async (cluster) =>
     eventsOf(fleet, cluster, flags).catch((thrown: unknown) => {

@@ -7,7 +7,7 @@
  */
 import { REASON_TEXTS } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
-import type { Explained } from "./explain-facts.js";
+import type { ExplainFacts } from "./explain-facts.js";
 import type { NextStep } from "./explain-undo-command.js";
 import { disruptionIn } from "./explain-undo.js";
 import { type Verdict, type MachineFault, NAMED_MAX, judgeApp } from "./explain-verdict.js";
@@ -20,7 +20,7 @@ export interface Advice extends Verdict {
 const CAUSE_BY_TEXT = new Map(Object.entries(REASON_TEXTS).map(([cause, text]) => [text, cause]));
 const CHECK_FLEET: NextStep = { advice: "See which part of the fleet has failed.", command: "patina status" };
 
-export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice {
+export function adviseOn(facts: ExplainFacts, nowMs: number, tag?: string): Advice {
   const faults = machineFaults(facts);
   const disruptions = facts.regions.flatMap((it) => disruptionIn(facts, it, nowMs) ?? []);
   const { state, summary } = judgeApp(facts, faults, disruptions, tag);
@@ -39,7 +39,7 @@ export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice 
 }
 
 /** Collects the faults from the regions' reports. A machine that was stopped on purpose has no cause. */
-function machineFaults({ regions }: Explained): MachineFault[] {
+function machineFaults({ regions }: ExplainFacts): MachineFault[] {
   const faults: MachineFault[] = [];
   for (const { region, says: report } of regions) {
     for (const machine of report?.not_passing_machines ?? []) {
@@ -68,7 +68,7 @@ function withoutDuplicates(steps: readonly NextStep[]): NextStep[] {
   return [...byCommand.values()];
 }
 
-function generalStep({ app }: Explained, state: Advice["state"]): NextStep {
+function generalStep({ app }: ExplainFacts, state: Advice["state"]): NextStep {
   if (state === "absent")
     return { advice: "Check the spelling. App names are case-sensitive.", command: "patina apps list" };
   const command = `patina apps history --since 7d ${app.startsWith("-") ? "-- " : ""}${shellWord(app)}`;

@@ -11,11 +11,11 @@ import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
 import { type Endpoint, type History, mergeHistories } from "@patina/endpoints";
 import { findRouter, type Fleet } from "@patina/operator";
 import { note } from "../output.js";
-import { askJournals, hasNoGaps } from "./ask-journals.js";
+import { queryHistoryWithFallback, hasNoGaps } from "./ask-journals.js";
 import { type Explanation, TIMEOUT_MS, explainFromWorkers } from "./explain-from-workers.js";
 import { type ResolvingAgent, resolvingAgent } from "./resolving-agent.js";
 
-export interface Explained extends Explanation {
+export interface ExplainFacts extends Explanation {
   /** How the app's traffic is split between regions and machines. */
   readonly shares: Answer<typeof API.getShares> | undefined;
   /** The endpoints that a lookup of the app returns. */
@@ -31,7 +31,7 @@ export interface ExplainQuestion {
 
 export const HISTORY_DAYS = 7;
 
-export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
+export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<ExplainFacts> {
   const resolving = await preferRouter(fleet, await resolvingAgent(fleet, app, near));
   // `agent` is a router if `kind` is "routers". Otherwise it is a worker, because the routers are out of reach
   // ("workers") or because the fleet has no routers ("standalone").
@@ -77,8 +77,8 @@ async function historyOf(fleet: Fleet, resolving: ResolvingAgent, app: string): 
   };
   if (fallbackByRegion === undefined) {
     // One agent returns the whole history. In a standalone fleet, that agent is a worker, which has recorded nothing
-    // while it was down. If the history has such gaps, `askJournals` repeats the request at other workers.
-    const pendingHistory = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
+    // while it was down. If the history has such gaps, `queryHistoryWithFallback` repeats the request at other workers.
+    const pendingHistory = kind === "standalone" ? queryHistoryWithFallback(fleet, ask, hasNoGaps) : ask(agent);
     return pendingHistory.catch((thrown: unknown) => missing("the fleet", thrown));
   }
   // No router is reachable, so ask one worker of each region. For an unreachable region, the map holds an error.

@@ -11,7 +11,7 @@
 import { printable } from "@patina/base";
 import { pc } from "../colours.js";
 import { counted, renderTable } from "../output.js";
-import type { Explained } from "./explain-facts.js";
+import type { ExplainFacts } from "./explain-facts.js";
 
 /** The columns that only a router can fill in. They are hidden if a worker responded. */
 const ROUTER_COLUMNS = new Set(["grade", "heard", "circuit", "rtt", "advertises"]);
@@ -21,12 +21,12 @@ const PUBLISHED_WITHIN_MS = 20_000;
 /**
  * Whether a region is unreachable or out of sync, a row is quarantined, or the router's map disagrees with a region.
  */
-export function hasIndexFault(facts: Explained, nowMs: number): boolean {
+export function hasIndexFault(facts: ExplainFacts, nowMs: number): boolean {
   if (!facts.router.synced || quarantineLines(facts).length > 0) return true;
   return facts.regions.some((entry) => hasRegionFault(facts, entry, nowMs));
 }
 
-function hasRegionFault(facts: Explained, entry: Explained["regions"][number], nowMs: number): boolean {
+function hasRegionFault(facts: ExplainFacts, entry: ExplainFacts["regions"][number], nowMs: number): boolean {
   const { region, grade: heartbeatGrade, says: report } = entry;
   if (report === null || heartbeatGrade !== "fresh") return true;
   if (!report.synced || report.problem !== undefined) return true;
@@ -38,7 +38,7 @@ function hasRegionFault(facts: Explained, entry: Explained["regions"][number], n
   return isSettled && classInMap !== report.class;
 }
 
-export function indexText(facts: Explained): string {
+export function indexText(facts: ExplainFacts): string {
   const { router, regions, answered_by: answeredBy } = facts;
   const isRouter = answeredBy === "router";
   const synced = router.synced ? "is in sync" : pc.yellow("is not in sync");
@@ -52,7 +52,7 @@ export function indexText(facts: Explained): string {
   return `${lines.join("\n")}\n`;
 }
 
-function quarantineLines({ app, router, regions }: Explained): string[] {
+function quarantineLines({ app, router, regions }: ExplainFacts): string[] {
   const indexLines = router.quarantine.map(
     (it) => `${printable(it.app ?? "(heartbeat)")} in ${it.region}: ${it.reason}`,
   );
@@ -63,7 +63,7 @@ function quarantineLines({ app, router, regions }: Explained): string[] {
 }
 
 /** Renders the app's index rows, and shows for each whether the router's map has the same class and timestamp. */
-function mapText({ index, map }: Explained["router"]): string {
+function mapText({ index, map }: ExplainFacts["router"]): string {
   const routeByRegion = new Map(map.map((route) => [route.region, route]));
   const compareWithMap = (row: (typeof index)[number]): string => {
     const route = routeByRegion.get(row.region);
@@ -79,7 +79,7 @@ function mapText({ index, map }: Explained["router"]): string {
   return renderTable(["region", "class", "generation", "high-water", "written by", "map"], rows);
 }
 
-function regionsText(regions: Explained["regions"], isRouter: boolean): string {
+function regionsText(regions: ExplainFacts["regions"], isRouter: boolean): string {
   const head = ["region", "generation", "grade", "heard", "circuit", "rtt", "says", "machines", "advertises", "health"];
   const rows = regions.map((entry) => [...connectionCells(entry), ...reportCells(entry)]);
   if (isRouter) return renderTable(head, rows);
@@ -96,12 +96,12 @@ function connectionCells({
   ageMs,
   circuit,
   rttMs,
-}: Explained["regions"][number]): unknown[] {
+}: ExplainFacts["regions"][number]): unknown[] {
   const rtt = rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
   return [region, generation, grade, `${(ageMs / 1000).toFixed(1)} s`, circuit, rtt];
 }
 
-function reportCells({ says: report, problem }: Explained["regions"][number]): unknown[] {
+function reportCells({ says: report, problem }: ExplainFacts["regions"][number]): unknown[] {
   if (report === null) return ["-", "-", "-", pc.red(problem ?? "")];
   const faults: string[] = [];
   if (report.problem !== undefined) faults.push(report.problem);

@@ -10,7 +10,7 @@ import { ago, duration } from "@patina/health";
 import { pc } from "../colours.js";
 import { renderTable } from "../output.js";
 import type { Advice } from "./explain-advice.js";
-import { type Explained, type ExplainQuestion, HISTORY_DAYS } from "./explain-facts.js";
+import { type ExplainFacts, type ExplainQuestion, HISTORY_DAYS } from "./explain-facts.js";
 import { hasIndexFault, indexText } from "./explain-index.js";
 import { isUnreachableRegion } from "./explain-verdict.js";
 import { beforeAndAfter } from "./history.js";
@@ -34,7 +34,7 @@ const MONITOR_NOTES = {
   unknown: undefined,
 };
 
-export function explainText(facts: Explained, advice: Advice, layout: Layout, nowMs: number): string {
+export function explainText(facts: ExplainFacts, advice: Advice, layout: Layout, nowMs: number): string {
   const shownMax = MACHINES_SHOWN[layout.verbose === true ? "verbose" : "usual"];
   const gaps = facts.verdict.missing.map(
     ({ region, reason }) =>
@@ -65,7 +65,7 @@ function tableOfSome(head: readonly string[], rows: readonly (readonly unknown[]
   return renderTable(head, rows) + (total > rows.length ? pc.dim(`and ${total - rows.length} more\n`) : "");
 }
 
-function endpointsText(facts: Explained, shownMax: number): string {
+function endpointsText(facts: ExplainFacts, shownMax: number): string {
   const shown = facts.endpoints.slice(0, shownMax);
   const rows = shown.map((it) => {
     const isCurrent = it.health === "passing" && !isUnreachableRegion(facts, it.region);
@@ -79,7 +79,7 @@ function endpointsText(facts: Explained, shownMax: number): string {
 }
 
 /** A program that monitors machines holds a lease, which covers the machines whose ids start with its prefix. */
-function whatMonitors({ id, region }: Endpoint, facts: Explained): keyof typeof MONITOR_NOTES {
+function whatMonitors({ id, region }: Endpoint, facts: ExplainFacts): keyof typeof MONITOR_NOTES {
   const regionReport = facts.regions.find((it) => it.region === region)?.says;
   if (regionReport?.leases === undefined) return "unknown";
   const lease = regionReport.leases.find(({ prefix }) => id.startsWith(prefix));
@@ -87,7 +87,7 @@ function whatMonitors({ id, region }: Endpoint, facts: Explained): keyof typeof 
 }
 
 /** Lists the machines that get no traffic. Those with a fault come before those that were stopped on purpose. */
-function excludedText({ regions }: Explained, shownMax: number): string {
+function excludedText({ regions }: ExplainFacts, shownMax: number): string {
   const machines = regions.flatMap(({ region, says: report }) =>
     (report?.not_passing_machines ?? []).map((it) => ({ region, ...it })),
   );
@@ -103,7 +103,7 @@ function excludedText({ regions }: Explained, shownMax: number): string {
  * Shows the traffic split. It is omitted for an app in one region with equal weights, unless the user passed `--near`,
  * `--tag` or `--verbose`.
  */
-function splitText(facts: Explained, { near, tag, verbose }: Layout): string {
+function splitText(facts: ExplainFacts, { near, tag, verbose }: Layout): string {
   const { regions = [], machines = [] } = facts.shares ?? {};
   const isWeighted = machines.some(({ weight }) => weight !== 1);
   const isRequested = [near, tag, verbose].some((flag) => flag !== undefined);
@@ -122,7 +122,7 @@ function splitText(facts: Explained, { near, tag, verbose }: Layout): string {
   ].join("\n");
 }
 
-function changesText({ history: { changes, regions, missing } }: Explained, nowMs: number): string {
+function changesText({ history: { changes, regions, missing } }: ExplainFacts, nowMs: number): string {
   const rows = changes.slice(0, CHANGES_SHOWN).map((it) => {
     const when = `${it.at.replace(/\.\d+Z$/, "Z")} (${ago(nowMs - Date.parse(it.at))})`;
     return [when, it.region, it.id, changeText(it), beforeAndAfter(it, "address")];

@@ -9,7 +9,7 @@
  */
 import { printable } from "@patina/base";
 import { type HistoryChange, WORKER_SOURCES } from "@patina/endpoints";
-import { sqlWord } from "./suggestions.js";
+import { shellQuoteSql } from "./suggestions.js";
 
 export interface NextStep {
   readonly advice: string;
@@ -114,7 +114,7 @@ function selectRows(
 function whereFlag(app: string, column: string): string {
   const quotedColumn = column === "app" ? column : `[${column}]`;
   const condition = `${quotedColumn} = '${app.replaceAll("'", "''")}'`;
-  return `--where ${sqlWord(condition)}`;
+  return `--where ${shellQuoteSql(condition)}`;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The undo that `apps explain` suggests after different mistakes. */
 import type { MachineState } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import type { Explained } from "./explain-facts.js";
+import type { ExplainFacts } from "./explain-facts.js";
 import { disruptionIn } from "./explain-undo.js";
 
 /** Each write is `SECOND ID [STATE [HOST]]`, and follows the start of `a` and `b`. Without a state, it deletes the machine. */
@@ -14,7 +14,7 @@ function after(writes: string) {
     return { at: new Date(Number(second) * 1000).toISOString(), region: "iad", id, change: "", from, to };
   });
   const history = { changes: changes.reverse(), regions: [], missing: [], more: false };
-  const region = { region: "iad", says: { app_column: "app" } } as Explained["regions"][number];
+  const region = { region: "iad", says: { app_column: "app" } } as ExplainFacts["regions"][number];
   return disruptionIn({ app: "web", history }, region, 60_000);
 }
 

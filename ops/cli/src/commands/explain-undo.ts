@@ -17,7 +17,7 @@ import {
   startedStateOf,
 } from "@patina/endpoints";
 import { ago, changedText, duration } from "@patina/health";
-import type { Explained } from "./explain-facts.js";
+import type { ExplainFacts } from "./explain-facts.js";
 import { type NextStep, undoStep } from "./explain-undo-command.js";
 
 /** What `patina apps explain` shows about a disruption. */
@@ -36,8 +36,8 @@ const RECENT_MS = 3_600_000;
 
 /** Returns the region's last disruption, if any. `report` is what the region says about the app's current state. */
 export function disruptionIn(
-  { app, history }: Pick<Explained, "app" | "history">,
-  { region, says: report }: Explained["regions"][number],
+  { app, history }: Pick<ExplainFacts, "app" | "history">,
+  { region, says: report }: ExplainFacts["regions"][number],
   nowMs: number,
 ): Disruption | undefined {
   // 1. Find the disruption's changes. Like the history, `run` has the newest first.
@@ -76,7 +76,7 @@ export function disruptionIn(
 }
 
 /** Returns the state that a machine needs to get traffic, such as `started`, or undefined if any state will do. */
-function stateThatGetsTraffic(report: Explained["regions"][number]["says"]): string | undefined {
+function stateThatGetsTraffic(report: ExplainFacts["regions"][number]["says"]): string | undefined {
   // Agents of 0.4.0 do not report the state, so the default is assumed.
   if (report?.started_state === undefined) return startedStateOf(defaultEndpointRules);
   return report.started_state ?? undefined; // The region reports null for "any state".

@@ -7,7 +7,7 @@
  */
 import { printable } from "@patina/base";
 import { causeText, count } from "@patina/health";
-import type { Explained } from "./explain-facts.js";
+import type { ExplainFacts } from "./explain-facts.js";
 import type { Disruption } from "./explain-undo.js";
 
 export interface Verdict {
@@ -28,7 +28,7 @@ export const NAMED_MAX = 3;
 
 /** The first case that applies wins. `tag` is the value of `--tag`, by which the lookup was filtered. */
 export function judgeApp(
-  facts: Explained,
+  facts: ExplainFacts,
   faults: readonly MachineFault[],
   disruptions: readonly Disruption[],
   tag: string | undefined,
@@ -63,7 +63,11 @@ export function judgeApp(
 }
 
 /** Judges an app that has neither endpoints nor faulty machines. `outages` describes the unreachable regions. */
-function judgeWithoutFaults(facts: Explained, disruptions: readonly Disruption[], outages: readonly string[]): Verdict {
+function judgeWithoutFaults(
+  facts: ExplainFacts,
+  disruptions: readonly Disruption[],
+  outages: readonly string[],
+): Verdict {
   const app = printable(facts.app);
   const lookupResult = facts.verdict.result;
   const because = inParentheses(outages);
@@ -88,7 +92,7 @@ function judgeWithoutFaults(facts: Explained, disruptions: readonly Disruption[]
 }
 
 /** Whether the region did not respond, in which case only its last known machines are available. */
-export function isUnreachableRegion({ regions }: Explained, name: string): boolean {
+export function isUnreachableRegion({ regions }: ExplainFacts, name: string): boolean {
   return regions.some(({ region, says }) => region === name && says === null);
 }
 

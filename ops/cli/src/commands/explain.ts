@@ -9,8 +9,8 @@ import { print } from "../output.js";
 import { adviseOn } from "./explain-advice.js";
 import { gatherFacts } from "./explain-facts.js";
 import { CHANGES_SHOWN, explainText, type Layout } from "./explain-text.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
-import { allOnSameFleet, onSameFleet } from "./suggestions.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
+import { addFleetFlagInText, addFleetFlag } from "./suggestions.js";
 
 export function addExplain(parent: Command, options?: CommandOptions): void {
   withCommon(
@@ -29,7 +29,7 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
 }
 
 async function explain(app: string, options: CommonOptions & Layout): Promise<void> {
-  const facts = await gatherFacts(await fleetToRead(options), app, options);
+  const facts = await gatherFacts(await loadFleetForReading(options), app, options);
   const nowMs = systemNow().wallMs;
   const { next, ...conclusions } = adviseOn(facts, nowMs, options.tag);
   const advice = {
@@ -37,8 +37,8 @@ async function explain(app: string, options: CommonOptions & Layout): Promise<vo
     // Each next step has a command, and its text may quote more commands. Add the user's `--fleet` or `--addr` to all
     // of these commands, so that they reach the same fleet as this command did.
     next: next.map(({ advice: text, command }) => ({
-      advice: allOnSameFleet(text, options),
-      ...(command !== undefined && { command: onSameFleet(command, options) }),
+      advice: addFleetFlagInText(text, options),
+      ...(command !== undefined && { command: addFleetFlag(command, options) }),
     })),
   };
   // The JSON output has only the latest changes of the history.

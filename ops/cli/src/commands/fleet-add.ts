@@ -14,7 +14,7 @@ import { writeSecret } from "@patina/system";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
 import { deliverOverSsh, deliveriesFor, distributeBundles, type SshFlags } from "./fleet-delivery.js";
-import { installationOf } from "./fleet-ssh.js";
+import { packageInstallStep } from "./fleet-ssh.js";
 
 interface AddFlags extends SshFlags {
   /** The path of a Debian package to install over SSH before the host joins. */
@@ -33,7 +33,7 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   checkAddressAndName(address, name);
   const fleet = new FleetDir(dir);
   const plan = fleet.read(cluster);
-  const preparation = flags.install === undefined ? undefined : installationOf(flags.install);
+  const preparation = flags.install === undefined ? undefined : packageInstallStep(flags.install);
 
   const isThisHost = (host: FleetHost): boolean => host.cluster === cluster && host.name === name;
   const previousEntry = plan.machines.find(isThisHost);

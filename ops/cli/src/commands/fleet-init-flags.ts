@@ -40,7 +40,7 @@ export async function checkRegister(flags: string): Promise<void> {
 }
 
 /** Parses a value such as `iad=38.9,-77.5`. */
-export function locationIn(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {
+export function parseLocationFlag(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {
   const [, region = "", lat, lon] = /^(.+)=(-?[\d.]+),(-?[\d.]+)$/.exec(text) ?? [];
   const location = { lat: Number(lat), lon: Number(lon) };
   if (regions.includes(region) && Math.abs(location.lat) <= 90 && Math.abs(location.lon) <= 180)
@@ -55,7 +55,7 @@ export function locationIn(text: string, regions: readonly string[]): [string, {
 }
 
 /** Reads a variable named by `--env` from the environment. Errors never quote the value, which may be a secret. */
-export function variableOf(name: string): [string, string] {
+export function readEnvVariable(name: string): [string, string] {
   const hint = "Export the variable, and give only its name, as in --env AWS_ACCESS_KEY_ID.";
   if (!variablesSchema.keyType.safeParse(name).success)
     throw new AppError("bad-request", "--env takes the names of variables", { hint });

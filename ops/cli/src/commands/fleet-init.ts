@@ -11,10 +11,10 @@ import { openObjectStore, type RetentionName } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { FleetDir, type FleetPlan } from "@patina/provisioning";
 import { note } from "../output.js";
-import { checkRegionNames, checkDns, checkRegister, locationIn, variableOf } from "./fleet-init-flags.js";
+import { checkRegionNames, checkDns, checkRegister, parseLocationFlag, readEnvVariable } from "./fleet-init-flags.js";
 import { noteNextSteps, noteOtherStore, noteRelistedHosts } from "./fleet-init-notes.js";
 import { type KeyFlags, keyForInit, makeKeyCurrent } from "./fleet-store-key.js";
-import { regionMissing } from "./region-option.js";
+import { missingRegionError } from "./region-option.js";
 
 export interface InitFlags extends KeyFlags {
   readonly region?: readonly string[];
@@ -52,8 +52,8 @@ export async function init(flags: InitFlags): Promise<void> {
 
   // Validate the flags against what the directory already holds.
   const fleet = new FleetDir(dir);
-  if (fleet.isNew && regions.length === 0) throw regionMissing(false); // With false, the hint omits --global.
-  const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
+  if (fleet.isNew && regions.length === 0) throw missingRegionError(false); // With false, the hint omits --global.
+  const locations = Object.fromEntries(location.map((text) => parseLocationFlag(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
   const settings = { checkpoints, retention, locations, standalone, dns, register };
   fleet.planWith(regions, settings); // Rejects invalid settings before anything is written.
@@ -102,5 +102,5 @@ function checkSecondRegion(
 /** Returns the environment variables to save. `--env` adds to the saved variables, and `--no-env` clears them. */
 function updatedVariables(fleet: FleetDir, env: readonly string[] | false): Record<string, string> {
   if (env === false) return {};
-  return { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
+  return { ...fleet.variables(), ...Object.fromEntries(env.map(readEnvVariable)) };
 }

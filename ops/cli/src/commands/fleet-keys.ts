@@ -6,14 +6,22 @@
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
-import { beginRound, FleetDir, hostsBehind, hostsInRound, nextRound, type Round, ROUNDS } from "@patina/provisioning";
+import {
+  beginRound,
+  FleetDir,
+  hostsBehind,
+  hostsInRound,
+  nextRotationRound,
+  type Round,
+  ROUNDS,
+} from "@patina/provisioning";
 import type { Command } from "commander";
-import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { note } from "../output.js";
 import { withJoinBundleOptions } from "./dir-option.js";
 import { type BundleFlags, distributeBundles } from "./fleet-delivery.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 
 const ROUND_PLANS: Readonly<Record<Round, string>> = {
   trust: "create a new CA and new keys, which hosts accept in addition to the old ones",
@@ -39,9 +47,9 @@ export function addKeyCommands(fleet: Command): void {
     "rotate",
     "replace a cluster's CA and keys; run it three times, and deliver the join bundles after each round",
   );
-  destructive(withRegion(rotating, { orGlobal: true }))
+  withDestructiveOptions(withRegion(rotating, { orGlobal: true }))
     .option("--force", "continue even if some hosts lack the previous round's join bundles, which cuts those hosts off")
-    .action(inRegion(rotate));
+    .action(passRegionTo(rotate));
 }
 
 async function renew(flags: BundleFlags & { readonly region?: string }): Promise<void> {
@@ -52,8 +60,8 @@ async function renew(flags: BundleFlags & { readonly region?: string }): Promise
   // Renew the operator's own client certificates too. Between the rounds `trust` and `use`, some hosts may not have
   // installed the new CA yet, and would reject a certificate from it.
   for (const each of clusters) {
-    const mayHostsRejectNewCa = nextRound(fleet, each) === "use";
-    if (!mayHostsRejectNewCa) await fleet.renewOperator(each);
+    const mayHostsRejectNewCa = nextRotationRound(fleet, each) === "use";
+    if (!mayHostsRejectNewCa) await fleet.renewOperatorCertificate(each);
   }
   const renewed = machines.filter((each) => clusters.includes(each.cluster));
   await distributeBundles(fleet, renewed, flags, { isRenewed: true });
@@ -61,7 +69,7 @@ async function renew(flags: BundleFlags & { readonly region?: string }): Promise
 
 /** Bundles need the backup store's key and the saved environment variables. Loading either throws if it is unusable. */
 function assertBundlesCanBeBuilt(fleet: FleetDir): void {
-  fleet.storeKey();
+  fleet.repairAndReadStoreKey();
   fleet.variables();
 }
 
@@ -74,7 +82,7 @@ async function rotate(
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
   assertBundlesCanBeBuilt(fleet);
-  const round = nextRound(fleet, cluster);
+  const round = nextRotationRound(fleet, cluster);
   const outdatedHosts = force === true ? [] : await hostsBehind(fleet, cluster, round);
   if (outdatedHosts.length > 0) {
     throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${outdatedHosts.join("\n  ")}`, {
@@ -82,14 +90,14 @@ async function rotate(
     });
   }
   const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;
-  if (!(await confirmPlan(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
+  if (!(await confirmOrReportDryRun(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
   const agents = fleet.agents();
   useCaller(agents, process.env); // Loads the operator's credentials, with which the audit event is sent.
-  const event = new ReportedEvent(agents, cluster, "rotate", `round ${step}`);
+  const event = new CommandAuditEvent(agents, cluster, "rotate", `round ${step}`);
   const adviceIfInterrupted =
     "A host changes only when it installs its join bundle. `patina fleet renew` writes this round's bundles again.";
   await event.begin(adviceIfInterrupted);
-  await event.around(async () => {
+  await event.runAndRecordOutcome(async () => {
     await beginRound(fleet, cluster, round);
     note(`Round ${step}: ${ROUND_OUTCOMES[round]}.`);
     await distributeBundles(fleet, hostsInRound(round, cluster, machines), flags);

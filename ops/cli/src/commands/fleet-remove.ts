@@ -6,9 +6,9 @@
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { apiOf, FleetDir, type FleetHost, signersAuthorityIn } from "@patina/provisioning";
-import { confirmPlan, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/destructive.js";
 import { note } from "../output.js";
-import { withEnrolled } from "./enrolled-agents.js";
+import { discoverEnrolledAgents } from "./enrolled-agents.js";
 import { revokedText, revokeHost } from "./revoking.js";
 
 export async function removeHost(
@@ -20,7 +20,8 @@ export async function removeHost(
   const host = dir.read().machines.find((each) => each.cluster === cluster && each.name === name);
   if (host === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
   const revoking = flags.keepValid === true ? [] : [`revoke its certificate permanently`];
-  if (!(await confirmPlan(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking]))) return;
+  if (!(await confirmOrReportDryRun(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking])))
+    return;
   await removeFromDirectory(dir, host, flags.keepValid === true ? "keep-valid" : "revoke");
   const nextStep =
     cluster === GLOBAL_CLUSTER
@@ -55,7 +56,7 @@ export async function removeFromDirectory(
   const planBefore = dir.read();
   const otherHosts = planBefore.machines.filter((each) => each.cluster !== cluster || each.name !== name);
   dir.write({ ...planBefore, machines: otherHosts });
-  if (!staysValid) dir.forgetKey(host);
+  if (!staysValid) dir.deleteHostCredentials(host);
 
   const routersBefore = planBefore.machines.filter((it) => it.cluster === GLOBAL_CLUSTER);
   const wasLastRouter = cluster === GLOBAL_CLUSTER && routersBefore.length === 1;
@@ -76,10 +77,10 @@ async function revoke(dir: FleetDir, host: FleetHost, node: string): Promise<voi
   const listed = dir.agents();
   useCaller(listed, process.env); // From here on, API requests carry the operator's credentials.
   // A signer is a worker that enrols new hosts by issuing their certificates. The directory does not list enrolled
-  // hosts, but they must learn of the revocation too, so `withEnrolled` adds them to the listed agents.
+  // hosts, but they must learn of the revocation too, so `discoverEnrolledAgents` adds them to the listed agents.
   const hasSigners = cluster !== GLOBAL_CLUSTER && (await signersAuthorityIn(dir.authorityDir(cluster))) !== undefined;
   try {
-    const fleet = hasSigners ? await withEnrolled(listed, cluster, apiOf(host)) : listed;
+    const fleet = hasSigners ? await discoverEnrolledAgents(listed, cluster, apiOf(host)) : listed;
     const outcome = await revokeHost(fleet, cluster, node, apiOf(host));
     note(revokedText(`${name} (node ${node})`, outcome).trimEnd());
   } catch (thrown) {

@@ -54,7 +54,7 @@ export async function keyForInit(
 ): Promise<KeyForStore | undefined> {
   const request = requestOf(flags);
   const url = flags.checkpoints ?? existingFleet?.checkpoints;
-  const currentKey = keys.present();
+  const currentKey = keys.readCurrent();
   // Prefer an earlier run's key to generating a new key, because the operator may have backed up the earlier key.
   const newKey = await obtainKey(request, currentKey ?? keyOfInterruptedRun(keys, url));
   if (newKey === undefined) return undefined;
@@ -64,15 +64,15 @@ export async function keyForInit(
 }
 
 function keyOfInterruptedRun(keys: FleetDir["keys"], url: string | undefined): KeyRing | undefined {
-  return url === undefined ? undefined : keys.prepared(openObjectStore(url).url);
+  return url === undefined ? undefined : keys.readPreparedFor(openObjectStore(url).url);
 }
 
 /** Makes the prepared key of `fleet init` current. The fleet's settings must already name `store`. */
 export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, flags: KeyFlags): void {
-  const isReused = flags.checkpointKey === undefined && isSameKey(fleet.keys.present(), ring);
+  const isReused = flags.checkpointKey === undefined && isSameKey(fleet.keys.readCurrent(), ring);
   if (isReused) note(`The fleet already has a key for ${ring.mode} checkpoints, so no new key was generated.`);
   fleet.adoptKey(store);
-  noteKeyBackup(fleet);
+  remindToBackUpKey(fleet);
 }
 
 /**
@@ -85,11 +85,15 @@ export async function prepareKeyForMove(
   flags: KeyFlags,
   progress: MoveProgress,
 ): Promise<KeyRing | undefined> {
-  const key = await chooseKeyForMove(requestOf(flags), { ...progress, newStore, savedKey: keys.prepared(newStore) });
+  const key = await chooseKeyForMove(requestOf(flags), {
+    ...progress,
+    newStore,
+    savedKey: keys.readPreparedFor(newStore),
+  });
   if (key !== undefined && !progress.isAlreadyCopied) keys.prepare(newStore, key);
   return key;
 }
 
-export function noteKeyBackup({ keys }: FleetDir): void {
+export function remindToBackUpKey({ keys }: FleetDir): void {
   note(`${keys.path} is the only key to the checkpoints: keep a copy away from this workstation and from the store.`);
 }

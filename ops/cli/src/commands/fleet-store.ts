@@ -12,15 +12,15 @@ import { AppError, EXIT } from "@patina/base";
 import { type Copied, type KeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, isSameStore, useCaller } from "@patina/operator";
 import { FleetDir } from "@patina/provisioning";
-import { fillNewStore, switchAgents } from "@patina/restore";
+import { copyAndCommitMove, switchAgents } from "@patina/restore";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { operatorClaimant } from "../contexts/claimant.js";
-import { recorded, ReportedEvent } from "../operations/operation.js";
+import { storeOwnershipEvidence } from "../contexts/claimant.js";
+import { withAuditLogging, CommandAuditEvent } from "../operations/operation.js";
 import { counted, note } from "../output.js";
 import { withJoinBundleOptions } from "./dir-option.js";
 import { type BundleFlags, distributeBundles } from "./fleet-delivery.js";
-import { type KeyFlags, withKeyOptions, prepareKeyForMove, noteKeyBackup } from "./fleet-store-key.js";
+import { type KeyFlags, withKeyOptions, prepareKeyForMove, remindToBackUpKey } from "./fleet-store-key.js";
 
 /** A progress line is printed each time this many records have been copied. */
 const PROGRESS_EVERY = 1000;
@@ -30,7 +30,7 @@ const NAMED_MAX = 5;
 type MoveFlags = BundleFlags & KeyFlags & { readonly force?: boolean };
 
 export function addMoveStore(fleet: Command): void {
-  recorded(withKeyOptions(withJoinBundleOptions(fleet.command("move-store"))))
+  withAuditLogging(withKeyOptions(withJoinBundleOptions(fleet.command("move-store"))))
     .description(
       "move the running fleet to another checkpoint store, optionally with a new key; run it again if it is interrupted",
     )
@@ -41,9 +41,9 @@ export function addMoveStore(fleet: Command): void {
       useCaller(agents, process.env); // From here on, API requests carry the operator's credentials.
       // The audit event is recorded in the global tier, or in the first region if the fleet has no routers.
       const [auditCluster = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
-      const event = new ReportedEvent(agents, auditCluster, "move-store", `to ${openObjectStore(url).url}`);
+      const event = new CommandAuditEvent(agents, auditCluster, "move-store", `to ${openObjectStore(url).url}`);
       await event.begin("Nothing was deleted in either store. Run the command again to continue the move.");
-      await event.around(async () => moveStore(url, flags));
+      await event.runAndRecordOutcome(async () => moveStore(url, flags));
     });
 }
 
@@ -57,7 +57,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   }
   const fleet = dir.agents();
   const store = openObjectStore(url).url; // The URL in its normalised form.
-  const currentKey = dir.keys.present() ?? (await keyFromEnvironment());
+  const currentKey = dir.keys.readCurrent() ?? (await keyFromEnvironment());
   // The directory already names the new store if an earlier run got past the copying.
   const isAlreadyCopied = openObjectStore(recordedUrl).url === store;
   if (!isAlreadyCopied && isSameStore(recordedUrl, url)) {
@@ -69,12 +69,12 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   const newKey = await prepareKeyForMove(dir, store, flags, { currentKey, isAlreadyCopied });
   const destination = { url: isAlreadyCopied ? recordedUrl : url, ring: newKey };
   if (!isAlreadyCopied) {
-    const copied = await fillNewStore({
+    const copied = await copyAndCommitMove({
       fleet,
       from: { url: recordedUrl, ring: currentKey },
       to: destination,
       retired: retiredRegions,
-      claimantOf: (cluster) => operatorClaimant(fleet, cluster), // The evidence that this fleet owns the checkpoints.
+      claimantOf: (cluster) => storeOwnershipEvidence(fleet, cluster), // The evidence that this fleet owns the checkpoints.
       isForced: flags.force === true,
       say: (message) => note(pc.dim(message)),
       onProgress: noteProgress,
@@ -87,7 +87,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
 
   note(pc.dim("switching the agents"));
   reportSwitch(store, await switchAgents(fleet, destination));
-  if (newKey !== undefined) noteKeyBackup(dir);
+  if (newKey !== undefined) remindToBackUpKey(dir);
   note(
     "Keep the former store, without expiry rules, until `patina status` stops warning about hosts that are configured with it. Enrolled hosts have to join again.",
   );

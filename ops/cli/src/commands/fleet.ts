@@ -8,11 +8,11 @@ import { RETENTION_POLICIES } from "@patina/checkpoint";
 import { apiOf, createJoinToken, FleetDir } from "@patina/provisioning";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
-import { destructive } from "../operations/destructive.js";
-import { recorded } from "../operations/operation.js";
+import { withDestructiveOptions } from "../operations/destructive.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { withDir, withLocations, withSsh } from "./dir-option.js";
-import { duration } from "./draining.js";
+import { parseDurationOption } from "./draining.js";
 import { addHost } from "./fleet-add.js";
 import { init } from "./fleet-init.js";
 import { addKeyCommands } from "./fleet-keys.js";
@@ -21,7 +21,7 @@ import { withKeyOptions } from "./fleet-store-key.js";
 import { addMoveStore } from "./fleet-store.js";
 import { announceJoinToken } from "./join-token-record.js";
 import { outputOption } from "./output-option.js";
-import { inRegion, withRegion, withRegions } from "./region-option.js";
+import { passRegionTo, withRegion, withRegions } from "./region-option.js";
 import { addRegionForget } from "./region-retire.js";
 
 const TOKEN_MS = 90 * 86_400_000;
@@ -86,26 +86,28 @@ function defineAdd(fleet: Command): void {
     .option("--out <file>", "where to write the join bundle (default: NAME.machine)")
     .option("--signer", "let this worker issue certificates to hosts that enrol with a token from `patina fleet token`")
     .option("--days <days>", "how long the host's certificates are valid (default: until the CA expires)", wholeDays)
-    .action(inRegion(addHost));
+    .action(passRegionTo(addHost));
 }
 
 function defineToken(fleet: Command): void {
   const description = "create a join token with which any number of hosts can enrol in a region";
-  recorded(withRegion(subcommand(fleet, "token", description)))
+  withAuditLogging(withRegion(subcommand(fleet, "token", description)))
     .addOption(
-      new Option("--expires <time>", "how long the token is valid").argParser(duration).default(TOKEN_MS, "90d"),
+      new Option("--expires <time>", "how long the token is valid")
+        .argParser(parseDurationOption)
+        .default(TOKEN_MS, "90d"),
     )
     .option("--network <cidr...>", "accept only hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
-    .action(inRegion(token));
+    .action(passRegionTo(token));
 }
 
 function defineRemove(fleet: Command): void {
-  destructive(withRegion(withDir(fleet.command("remove", { hidden: true })), { orGlobal: true }))
+  withDestructiveOptions(withRegion(withDir(fleet.command("remove", { hidden: true })), { orGlobal: true }))
     .description("remove a host from the fleet directory, and revoke its certificate")
     .argument("<name>")
     .option("--keep-valid", "keep the certificate valid for a later `fleet add`, and contact no agent")
-    .action(inRegion(removeHost));
+    .action(passRegionTo(removeHost));
 }
 
 function wholeDays(text: string): number {

@@ -1,10 +1,10 @@
 /** The hint about apps that the index still lists for a region. */
 import { expect, test } from "vitest";
-import { ghostRemedies } from "./ghosts.js";
+import { staleIndexHints } from "./ghosts.js";
 
 test("the suggested command withdraws apps from the fleet that was checked", () => {
   const index = { apps: 2, answered: ["iad"], ghosts: ["a@iad:up", "b@iad:up"], missing: [] };
-  expect(ghostRemedies(index, { fleet: "staging.json" })).toEqual([
+  expect(staleIndexHints(index, { fleet: "staging.json" })).toEqual([
     expect.stringContaining(": patina apps withdraw --region iad --fleet staging.json\n"),
   ]);
 });

@@ -6,12 +6,12 @@
 import { AppError } from "@patina/base";
 import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/operator";
 import { counted, note } from "../output.js";
-import { type FleetFlags, onSameFleet } from "./suggestions.js";
+import { type FleetFlags, addFleetFlag } from "./suggestions.js";
 
 /** A region removes up to this many lost apps from the index by itself, so these need no hint. */
 const NEVER_HELD_MAX = 10;
 
-export function ghostRemedies({ ghosts }: IndexCheck, flags: FleetFlags): string[] {
+export function staleIndexHints({ ghosts }: IndexCheck, flags: FleetFlags): string[] {
   return [...new Set(ghosts.map(regionOfEntry))].map(
     (region) =>
       `If ${region} has lost many apps at once, confirm that they are gone: ${withdrawCommand(region, flags)}\n`,
@@ -19,7 +19,7 @@ export function ghostRemedies({ ghosts }: IndexCheck, flags: FleetFlags): string
 }
 
 /** Prints a hint if a region that was just restored or rolled back has left many ghosts in the index. */
-export async function noteGhosts(fleet: Fleet, region: string, flags: FleetFlags): Promise<void> {
+export async function warnOfStaleIndexApps(fleet: Fleet, region: string, flags: FleetFlags): Promise<void> {
   try {
     const { ghosts } = await checkIndex(
       { ...fleet, regions: { [region]: agentsOf(fleet, region) } },
@@ -27,7 +27,7 @@ export async function noteGhosts(fleet: Fleet, region: string, flags: FleetFlags
     );
     if (ghosts.length <= NEVER_HELD_MAX) return;
     note(
-      `The index still lists ${counted(ghosts.length, "app")} that ${region} no longer has. If \`${onSameFleet("patina verify --all", flags)}\` names them, confirm that they are gone: ${withdrawCommand(region, flags)}`,
+      `The index still lists ${counted(ghosts.length, "app")} that ${region} no longer has. If \`${addFleetFlag("patina verify --all", flags)}\` names them, confirm that they are gone: ${withdrawCommand(region, flags)}`,
     );
   } catch (thrown) {
     if (!(thrown instanceof AppError)) throw thrown; // An unreachable index must not fail the restore.
@@ -35,5 +35,5 @@ export async function noteGhosts(fleet: Fleet, region: string, flags: FleetFlags
 }
 
 function withdrawCommand(region: string, flags: FleetFlags): string {
-  return onSameFleet(`patina apps withdraw --region ${region}`, flags);
+  return addFleetFlag(`patina apps withdraw --region ${region}`, flags);
 }

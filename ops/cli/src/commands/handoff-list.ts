@@ -9,7 +9,7 @@ import { API } from "@patina/contract";
 import { agentsOf } from "@patina/operator";
 import { print, renderTable } from "../output.js";
 import { askEach } from "./ask-each.js";
-import { type CommonOptions, fleetOf } from "./options.js";
+import { type CommonOptions, loadFleet } from "./options.js";
 
 interface Contested {
   readonly table: string;
@@ -20,7 +20,7 @@ interface Contested {
 }
 
 export async function listConflicts(options: CommonOptions & { region?: string }): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   const requests = regions.map(async (region) => {
     const reports = await askEach(agentsOf(fleet, region), (client) => client.call(API.listHandoffs));

@@ -9,10 +9,10 @@ import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { recorded } from "../operations/operation.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { listConflicts } from "./handoff-list.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, loadFleet, withCommon } from "./options.js";
 
 interface RowFlags extends CommonOptions {
   readonly region: string;
@@ -26,7 +26,7 @@ const KEY_HELP = "the values of the row's primary key, in order, separated by sp
 type HandoffResult = Answer<typeof API.handOff>;
 
 export function addHandoff(program: Command): void {
-  const handoff: Command = recorded(withCommon(program.command("handoff")))
+  const handoff: Command = withAuditLogging(withCommon(program.command("handoff")))
     .description("transfer a row to another worker, or claim it from a worker that is gone")
     .argument("[table]", "the row's table")
     .argument("[key...]", KEY_HELP)
@@ -59,7 +59,7 @@ export function addHandoff(program: Command): void {
     .option("--region <region>", "list only this region (default: all regions)")
     // Commander stores an option on the parent command if both define it, so the parent's options are included.
     .action(async (_none: unknown, command: Command) => listConflicts(command.optsWithGlobals()));
-  recorded(withCommon(program.command("claim", { hidden: true })))
+  withAuditLogging(withCommon(program.command("claim", { hidden: true })))
     .description("take a row over from a worker that is gone")
     .argument("<table>")
     .argument("<key...>", KEY_HELP)
@@ -75,7 +75,7 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
       hint: "patina handoff TABLE KEY --to WORKER --region REGION",
     });
   }
-  const agents = selectAgents(await fleetOf(options), region, agent);
+  const agents = selectAgents(await loadFleet(options), region, agent);
   let errorToReport: AppError | undefined;
   const failures: string[] = [];
   for (const { name, api } of agents) {
@@ -109,7 +109,7 @@ async function warnIfAbsent(client: PatinaClient, worker: string): Promise<void>
 
 async function claim(table: string, key: string[], options: RowFlags): Promise<void> {
   const { region, agent } = options;
-  const client = await findAgent(selectAgents(await fleetOf(options), region, agent), `region ${region}`);
+  const client = await findAgent(selectAgents(await loadFleet(options), region, agent), `region ${region}`);
   printResult(options, await send(client, { table, key: keyOf(key), claim: true }));
 }
 

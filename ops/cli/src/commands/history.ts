@@ -10,9 +10,9 @@ import { changeText, type HistoryChange, type HistoryEnd } from "@patina/endpoin
 import { findRegionAgent } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
-import { askJournals, hasNoGaps } from "./ask-journals.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
-import { TIME_HELP, timeParameter } from "./typed-times.js";
+import { queryHistoryWithFallback, hasNoGaps } from "./ask-journals.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
+import { TIME_HELP, parseTimeForApi } from "./typed-times.js";
 
 interface HistoryFlags extends CommonOptions {
   readonly since: string;
@@ -28,8 +28,8 @@ export function addHistory(parent: Command, options?: CommandOptions): void {
       .description("list the changes to an app's machines, newest first")
       .argument("<app>"),
   )
-    .option("--since <time>", `show changes since ${TIME_HELP}`, timeParameter, "2h")
-    .option("--until <time>", "show changes only up to this time", timeParameter)
+    .option("--since <time>", `show changes since ${TIME_HELP}`, parseTimeForApi, "2h")
+    .option("--until <time>", "show changes only up to this time", parseTimeForApi)
     .option("--limit <count>", "the maximum number of changes to show", "500")
     .option("--region <region>", "query only this region, bypassing the routers")
     .action(history);
@@ -37,11 +37,11 @@ export function addHistory(parent: Command, options?: CommandOptions): void {
 
 async function history(app: string, options: HistoryFlags): Promise<void> {
   const { since, until, limit, region } = options;
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const ask = async (client: PatinaClient) =>
     client.history(app, { since, limit, ...(until === undefined ? {} : { until }) });
   const found = await (region === undefined
-    ? askJournals(fleet, ask, hasNoGaps)
+    ? queryHistoryWithFallback(fleet, ask, hasNoGaps)
     : ask(await findRegionAgent(fleet, region)));
   const rows = found.changes.map((it) => [
     it.at,
@@ -61,16 +61,16 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
  * if the result is unknown.
  */
 export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const ask = async (client: PatinaClient) => {
-    const found = await client.call(API.getPastMachines, { path: { app }, query: { at: timeParameter(at) } });
+    const found = await client.call(API.getPastMachines, { path: { app }, query: { at: parseTimeForApi(at) } });
     if (fleet.global.length > 0) return found;
     // No routers (`fleet.global`) are known, so a worker has answered for its own region. If that worker is isolated,
     // the fleet may have gained a region without its knowledge. A live lookup shows whether regions may be missing.
     const { missing } = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
     return { ...found, complete: found.complete && missing.length === 0, missing: [...found.missing, ...missing] };
   };
-  const past = await askJournals(fleet, ask, hasNoGaps);
+  const past = await queryHistoryWithFallback(fleet, ask, hasNoGaps);
   const rows = past.machines.map(({ region, id, state, worker, address }) => [region, id, state, worker, address]);
   print(
     options.output,

@@ -12,7 +12,7 @@ import { entryAgentOf, findRouter, type Fleet } from "@patina/operator";
 
 const PROBE_TIMEOUT_MS = 2000;
 
-export async function refuseIfOutOfReach(fleet: Fleet, cluster: string, name: string): Promise<void> {
+export async function throwIfMayStillRun(fleet: Fleet, cluster: string, name: string): Promise<void> {
   if (!(await mayBeRunningOutOfReach(fleet, cluster))) return;
   throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may still be running`, {
     hint: `Nothing was changed. Point --addr at an agent of ${cluster}. If the host is gone or compromised, add --force.`,

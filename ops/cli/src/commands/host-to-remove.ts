@@ -12,7 +12,7 @@ import { API } from "@patina/contract";
 import { agentsOfCluster, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { FleetDir, FleetHost } from "@patina/provisioning";
 import { findWorker } from "./find-worker.js";
-import { refuseIfOutOfReach } from "./host-out-of-reach.js";
+import { throwIfMayStillRun } from "./host-out-of-reach.js";
 import { findHost } from "./resolve-host.js";
 
 interface Flags {
@@ -59,7 +59,12 @@ type Member = Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: 
  * Returns the host that `name` refers to. Throws `member-unknown` if there is no such host. Throws `region-unreachable`
  * if the host may be running in a cluster that is unreachable from here.
  */
-export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
+export async function findHostToRemove(
+  fleet: Fleet,
+  dir: FleetDir | undefined,
+  name: string,
+  flags: Flags,
+): Promise<Host> {
   const search = { fleet, dir, directoryHosts: dir?.read().machines ?? [], name, flags };
   if (flags.region === GLOBAL_CLUSTER) {
     const router = await findInClusterOrDirectory(search); // The routers' cluster has no workers.
@@ -114,10 +119,10 @@ async function findInClusterOrDirectory(search: Search): Promise<Host | undefine
     if (entry === undefined) {
       // Neither the cluster nor the directory has the host. For a router, `memberError` is the only error to report.
       if (cluster === GLOBAL_CLUSTER) throw memberError;
-      return undefined; // For a worker, `hostOf` throws its `workerLookupError`, which is more helpful.
+      return undefined; // For a worker, `findHostToRemove` throws its `workerLookupError`, which is more helpful.
     }
     // Only the directory has the host. Throw if the cluster may be running, and is merely unreachable from here.
-    if (flags.force !== true && isUnreachable(memberError)) await refuseIfOutOfReach(fleet, cluster, name);
+    if (flags.force !== true && isUnreachable(memberError)) await throwIfMayStillRun(fleet, cluster, name);
     return hostKnownOnlyToDirectory(entry, nodeIdInDirectory);
   }
   return hostFromMember(search, cluster, member);

@@ -17,7 +17,7 @@ import { counted, note, seconds } from "../output.js";
 import { openInput, formatOf, unreadableFile } from "./import-input.js";
 import { importProgress } from "./import-progress.js";
 import { Rejections } from "./import-rejections.js";
-import { type CommonOptions, fleetOf } from "./options.js";
+import { type CommonOptions, loadFleet } from "./options.js";
 
 export interface FileImportFlags extends CommonOptions, ReadFlags {
   readonly region?: string;
@@ -30,7 +30,7 @@ type End = "done" | "stopped" | "failed";
 
 export async function importFile(table: string, file: string, options: FileImportFlags): Promise<void> {
   const format = formatOf(file, options.format);
-  const connect = agentFinder(await fleetOf(options), options);
+  const connect = agentFinder(await loadFleet(options), options);
   const schema = await fetchTableSchema(await connect(), table);
   const { input, bytes, bytesRead } = openInput(file);
 

@@ -7,11 +7,11 @@ import { AppError } from "@patina/base";
 import { copyCorrosion, IMPORT_FORMATS } from "@patina/importer";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, print, renderTable } from "../output.js";
 import { type FileImportFlags, importFile, agentFinder } from "./import-file.js";
-import { collect, fleetOf, withCommon } from "./options.js";
+import { collect, loadFleet, withCommon } from "./options.js";
 
 interface ImportFlags extends FileImportFlags {
   readonly corrosion?: string;
@@ -49,7 +49,7 @@ Exit status:
   130  the import was stopped by Ctrl-C`;
 
 export function addImport(program: Command): void {
-  destructive(withCommon(program.command("import")), { onlyWith: "prune" })
+  withDestructiveOptions(withCommon(program.command("import")), { onlyWith: "prune" })
     .description("import a CSV, NDJSON or JSON file into a table")
     .argument("[table]", "the table to import into")
     .argument("[file]", "the file to import, or - for standard input", "-")
@@ -113,24 +113,24 @@ async function importAny(
 
 async function importCorrosion(corrosion: string, options: ImportFlags & DestructiveFlags): Promise<void> {
   const { prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const connect = agentFinder(fleet, options);
   // This only prepares the audit event. Nothing is recorded unless `event.begin` is called.
-  const event = new ReportedEvent(fleet, options.region ?? GLOBAL_CLUSTER, "import", `${corrosion}, with --prune`);
+  const event = new CommandAuditEvent(fleet, options.region ?? GLOBAL_CLUSTER, "import", `${corrosion}, with --prune`);
   // `copyCorrosion` calls `confirm` only with `--prune`, before the first write. A copy without `--prune` therefore
-  // records no audit event. Nor does a dry run, for which `announcePlan` returns false.
+  // records no audit event. Nor does a dry run, for which `confirmUnlessDryRun` returns false.
   const confirm = async (deletions: ReadonlyMap<string, number>): Promise<boolean> => {
     const plan = [...deletions].map(
       ([name, rows]) => `copy ${name}, and delete its ${counted(rows, "row")} that Corrosion lacks`,
     );
-    const shouldProceed = await announcePlan(options, plan);
+    const shouldProceed = await confirmUnlessDryRun(options, plan);
     if (shouldProceed)
       await event.begin("The rows that were already written are kept. Run the command again to copy the rest.");
     return shouldProceed;
   };
   const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
-  // `around` always runs the copy. If `confirm` has begun the audit event, `around` also records the outcome.
-  const copied = await event.around(async () => copyCorrosion(corrosion, connect, wanted));
+  // `runAndRecordOutcome` always runs the copy. If `confirm` has begun the audit event, `runAndRecordOutcome` also records the outcome.
+  const copied = await event.runAndRecordOutcome(async () => copyCorrosion(corrosion, connect, wanted));
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }
 

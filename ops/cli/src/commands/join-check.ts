@@ -13,9 +13,9 @@ import {
   type Finding,
   hasSystemd,
   installVariables,
-  onlyInShell,
+  checkShellOnlyVariables,
   readEnvironmentFile,
-  separateRouter,
+  giveRouterOwnUser,
   DEFAULT_DIRECTORIES,
 } from "@patina/provisioning";
 import { note } from "../output.js";
@@ -44,7 +44,7 @@ export async function prepareAndCheckHost(
   if (startsUnits) {
     createUser(); // The check below tests the checkpoint store as the agent's user.
     // If this host runs both kinds of agent, the router gets its own user, so that neither can read the other's keys.
-    if (isRouterOnWorkerHost === true) separateRouter(config, process.env);
+    if (isRouterOnWorkerHost === true) giveRouterOwnUser(config, process.env);
   } else if (isRouterOnWorkerHost === true) {
     note(
       "This router shares a worker's host. Run the two agents as different users, or each can read the other's keys.",
@@ -62,7 +62,7 @@ export async function prepareAndCheckHost(
 function loadEnvironmentFile(file: string, { isForSystemd }: { isForSystemd: boolean }): readonly Finding[] {
   const { variables: asSystemdReads, meant: asIntended, findings } = readEnvironmentFile(bytesOf(file), file);
   // Warn of variables that are set only in this shell, because a systemd unit will not inherit them.
-  const shellFindings = hasSystemd() ? onlyInShell(process.env, asSystemdReads, file) : [];
+  const shellFindings = hasSystemd() ? checkShellOnlyVariables(process.env, asSystemdReads, file) : [];
   Object.assign(process.env, isForSystemd ? asSystemdReads : asIntended);
   return [...findings, ...shellFindings];
 }

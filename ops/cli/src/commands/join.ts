@@ -23,7 +23,7 @@ import { type Command, Option } from "commander";
 import { note } from "../output.js";
 import { keepAgentRunning } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
-import { duration } from "./draining.js";
+import { parseDurationOption } from "./draining.js";
 import { prepareAndCheckHost } from "./join-check.js";
 import { type InstallFlags, type Joined, installHostFiles } from "./join-install.js";
 import { checkRegisterFlags } from "./register.js";
@@ -60,7 +60,7 @@ export function addJoin(program: Command): void {
         "--wait <time>",
         "how long to wait for the checkpoint store; with URLs, also for a signer, for a correct clock, and for another member to release the name or address",
       )
-        .argParser(duration)
+        .argParser(parseDurationOption)
         .default(WAIT_MS, "5m"),
     )
     .option("--etc <dir>", "the directory for configuration and keys", DEFAULT_DIRECTORIES.etc)

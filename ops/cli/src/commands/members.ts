@@ -8,9 +8,9 @@ import { type Answer, API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "./options.js";
 
 type MembersDocument = Answer<typeof API.listMembers>;
 
@@ -19,7 +19,7 @@ export function addMembers(program: Command): void {
     .option("--region <region>", "list only this region's members (default: all regions)")
     .option("--global", "list the routers of the global tier")
     .action(members);
-  destructive(command.command("evict", { hidden: true }))
+  withDestructiveOptions(command.command("evict", { hidden: true }))
     .configureHelp({ showGlobalOptions: true })
     .description("evict a member that will not come back")
     .argument("<node>", "the member's node id, a prefix of that id, or its worker name")
@@ -30,17 +30,19 @@ async function evict(
   prefix: string,
   options: CommonOptions & DestructiveFlags & { region?: string; global?: boolean },
 ): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const clusters = clustersOf(fleet, options);
   for (const cluster of clusters) {
     const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
     const { members: known, unheard = [] } = await client.call(API.listMembers);
-    const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
+    const { workers = [] } = (await client.callIfRouteExists(API.listWorkers)) ?? {};
     const nodeIds = [...known, ...unheard].map(({ nodeId }) => nodeId);
     const node = findMember(prefix, cluster, nodeIds, workers);
     if (node === undefined) continue;
     if (
-      !(await confirmPlan(options, [`evict node ${node} from ${cluster}, which then no longer waits for its writes`]))
+      !(await confirmOrReportDryRun(options, [
+        `evict node ${node} from ${cluster}, which then no longer waits for its writes`,
+      ]))
     )
       return;
     await client.call(API.evictMember, { path: { node } });
@@ -73,7 +75,7 @@ export function findMember(
 }
 
 async function members(options: CommonOptions & { region?: string; global?: boolean }): Promise<void> {
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const documents: MembersDocument[] = [];
   const nameByNode = new Map<string, string>();
   for (const cluster of clustersOf(fleet, options)) {

@@ -7,11 +7,11 @@ import { AppError, EXIT } from "@patina/base";
 import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { note, print } from "../output.js";
 import { movesText } from "./moves-text.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, loadFleet, withCommon } from "./options.js";
 
 interface MoveFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly to?: string;
@@ -48,7 +48,7 @@ export function addMove(program: Command): void {
         "to",
       ),
     );
-  destructive(withCommon(command), { onlyWith: "abandon" }).action(move);
+  withDestructiveOptions(withCommon(command), { onlyWith: "abandon" }).action(move);
 }
 
 async function move(id: string | undefined, options: MoveFlags): Promise<void> {
@@ -59,7 +59,7 @@ async function move(id: string | undefined, options: MoveFlags): Promise<void> {
     throw new AppError("bad-request", `a move needs ${id === undefined ? "a machine" : "--to"}`, { hint });
   }
   const set = Object.fromEntries(options.set.map(assignmentIn));
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const moved = await moveMachine({ fleet, id, table, to, region, app, set, say: (text) => note(pc.dim(text)) });
   for (const warning of moved.warnings) note(`${pc.yellow("warning")} ${warning}`);
   print(output, moved, () => movedText(moved));
@@ -79,15 +79,15 @@ function movedText({ id, worker, region, cancelled }: Awaited<ReturnType<typeof 
 async function settle(id: string | undefined, options: MoveFlags): Promise<void> {
   const { table, abandon: abandons, output } = options;
   const only = id === undefined ? undefined : [{ table: table ?? TABLE, id }];
-  const wanted = { fleet: await fleetOf(options), only, table };
-  const event = new ReportedEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
+  const wanted = { fleet: await loadFleet(options), only, table };
+  const event = new CommandAuditEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
   const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
-  // Only `--abandon` is destructive, so only `--abandon` announces a plan and records an audit event. `announcePlan`
+  // Only `--abandon` is destructive, so only `--abandon` announces a plan and records an audit event. `confirmUnlessDryRun`
   // returns false for a dry run.
-  const mayWrite = abandons !== true || (await announcePlan(options, [plan]));
+  const mayWrite = abandons !== true || (await confirmUnlessDryRun(options, [plan]));
   if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
-  // `around` always runs `settleMoves`. If the audit event was begun above, `around` also records the outcome.
-  const moves = await event.around(async () => settleMoves({ ...wanted, mayWrite, abandons }));
+  // `runAndRecordOutcome` always runs `settleMoves`. If the audit event was begun above, `runAndRecordOutcome` also records the outcome.
+  const moves = await event.runAndRecordOutcome(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
   // `unread` lists the regions that could not be checked.
   if (moves.unread.length > 0) process.exitCode = EXIT.unreachable;

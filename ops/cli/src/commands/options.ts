@@ -1,6 +1,6 @@
 /**
  * Defines the options that most commands share, and decides which fleet a command works on. A fleet that the user has
- * specified comes first (see `namedFleet`), followed by the fleet directory that `patina fleet init` created. Read-only
+ * specified comes first (see `loadSpecifiedFleet`), followed by the fleet directory that `patina fleet init` created. Read-only
  * commands finally fall back to the local sockets of this host's agents.
  */
 import { existsSync } from "node:fs";
@@ -9,7 +9,7 @@ import { type Fleet, GLOBAL_CLUSTER, hasLocalFleet, rememberEntryAgent, useCalle
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
-import { fleetInFiles, storeOfIdentity, withStoreOf } from "../contexts/fleet-files.js";
+import { fleetInFiles, findStoreBesideCerts, withStoreKeyAndFallback } from "../contexts/fleet-files.js";
 import { note, type OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -37,14 +37,14 @@ export function withCommon(command: Command): Command {
  * Returns the fleet that the user has specified, or else the one in the fleet directory. Throws `fleet-unknown` if
  * there is neither.
  */
-export async function fleetOf(options: CommonOptions): Promise<Fleet> {
+export async function loadFleet(options: CommonOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
   if (found === undefined) throw (await import("../contexts/host-fleet.js")).socketsNotAllowedError();
   return found;
 }
 
-/** Like `fleetOf`, but falls back to the sockets of this host's agents. Use it only for read-only commands. */
-export async function fleetToRead(options: CommonOptions): Promise<Fleet> {
+/** Like `loadFleet`, but falls back to the sockets of this host's agents. Use it only for read-only commands. */
+export async function loadFleetForReading(options: CommonOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
   return found ?? (await import("../contexts/host-fleet.js")).fleetOfHost();
 }
@@ -52,7 +52,7 @@ export async function fleetToRead(options: CommonOptions): Promise<Fleet> {
 async function operatorsFleet(
   options: CommonOptions & { readonly global?: boolean; readonly region?: string },
 ): Promise<Fleet | undefined> {
-  const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
+  const found = (await loadSpecifiedFleet(options)) ?? (await fleetOfDirectory(options));
   // Without this note, some commands would just print an empty table. It is not an error, because other commands must
   // work on the store after all routers are lost.
   if (found?.global.length === 0 && (options.global === true || options.region === GLOBAL_CLUSTER))
@@ -70,7 +70,7 @@ async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string
   // A signer lets hosts join with a token, and such hosts are never added to the directory.
   if (new FleetDir(dir).read().machines.some(({ signer }) => signer === true))
     note(`${dir} does not list hosts that have enrolled themselves. To include them, name any agent with --addr.`);
-  return namedFleet({ ...options, fleet: dir });
+  return loadSpecifiedFleet({ ...options, fleet: dir });
 }
 
 /**
@@ -82,7 +82,7 @@ async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string
  * - the local fleet that `npm start` runs in this directory
  * - the context selected with `patina context`
  */
-export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet | undefined> {
+export async function loadSpecifiedFleet({ fleet, addr }: CommonOptions): Promise<Fleet | undefined> {
   const agentUrl = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
   if (fleet === undefined && agentUrl === undefined && !hasLocalFleet()) return undefined;
   const found = agentUrl === undefined ? await fleetInFiles(fleet) : await discoverFleet(agentUrl);
@@ -91,10 +91,10 @@ export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet 
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   if (agentUrl === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
   // Agents do not reveal the checkpoint key, so a discovered fleet gets it from the operator's local files.
-  return withStoreOf(await storeOfIdentity(process.env["PATINA_IDENTITY"], found), found, keyFile);
+  return withStoreKeyAndFallback(await findStoreBesideCerts(process.env["PATINA_IDENTITY"], found), found, keyFile);
 }
 
-export function secondsIn(text: string): number {
+export function parseSecondsOption(text: string): number {
   const number = Number(text);
   if (text.trim() !== "" && number >= 0 && Number.isFinite(number)) return number;
   throw new InvalidArgumentError("It must be a number of seconds.");

@@ -15,9 +15,14 @@ import { agentsOf, type Fleet, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
-import { destructive, type DestructiveFlags, announcePlan, dryRunUnlessYes } from "../operations/destructive.js";
+import {
+  withDestructiveOptions,
+  type DestructiveFlags,
+  confirmUnlessDryRun,
+  dryRunUnlessYes,
+} from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "./options.js";
 
 interface QuarantineFlags extends CommonOptions {
   readonly region?: string;
@@ -44,16 +49,16 @@ export function addQuarantine(program: Command): void {
     list,
   );
   scoped(quarantine.command("retry").description("try to apply the quarantined changes again")).action(retry);
-  destructive(scoped(quarantine.command("discard <origin> <version>")), { needsYes: true })
+  withDestructiveOptions(scoped(quarantine.command("discard <origin> <version>")), { needsYes: true })
     .description("discard a quarantined change on every agent (requires --yes)")
     .action(discard);
 }
 
 async function list(options: QuarantineFlags): Promise<void> {
-  const answers = await askEach(selectedAgents(await fleetToRead(options), options), async (client) => {
+  const answers = await askEach(selectedAgents(await loadFleetForReading(options), options), async (client) => {
     return client.call(API.listQuarantine, { query: { limit: LISTED_MAX } });
   });
-  const mapQuarantines = await askEach(selectedRouters(await fleetToRead(options), options), async (client) => {
+  const mapQuarantines = await askEach(selectedRouters(await loadFleetForReading(options), options), async (client) => {
     return client.call(API.listMapQuarantine);
   });
   print(options.output, [...answers, ...mapQuarantines], () => {
@@ -93,7 +98,7 @@ function indexRowsTable(
 async function retry(options: QuarantineFlags): Promise<void> {
   const retryAt = (route: typeof API.retryQuarantine | typeof API.retryMapQuarantine) => async (client: PatinaClient) =>
     client.call(route, { timeoutMs: RETRY_TIMEOUT_MS });
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const changeRetries = await askEach(selectedAgents(fleet, options), retryAt(API.retryQuarantine));
   const mapRetries = await askEach(selectedRouters(fleet, options), retryAt(API.retryMapQuarantine));
   const answers = [...changeRetries, ...mapRetries.map((it) => ({ ...it, agent: `${it.agent} (map)` }))];
@@ -107,11 +112,11 @@ async function retry(options: QuarantineFlags): Promise<void> {
 /** Discards the change on every agent that has it, since any remaining copy would spread again. */
 async function discard(origin: string, version: string, options: DiscardFlags): Promise<void> {
   const wanted = parseChangeId(origin, version);
-  const agents = selectedAgents(await fleetOf(options), options);
+  const agents = selectedAgents(await loadFleet(options), options);
   const plan = [
     `discard version ${version} of ${origin} at each agent that has it in quarantine; its rows are then lost there`,
   ];
-  const shouldDiscard = await announcePlan(dryRunUnlessYes(options), plan);
+  const shouldDiscard = await confirmUnlessDryRun(dryRunUnlessYes(options), plan);
   const answers = await askEach(agents, async (client) => {
     const found = await findChange(client, wanted);
     if (found === undefined) return { found: false, discarded: false };

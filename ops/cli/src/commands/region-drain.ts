@@ -7,12 +7,19 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { findFleetAgent } from "@patina/operator";
 import type { Command } from "commander";
-import { recorded } from "../operations/operation.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { print } from "../output.js";
-import { warnOfLosses, type EffectFlags, effectOf, printEffect, strandedTexts, withEffect } from "./drain-effect.js";
-import { drainWith, wellConnectedAgent, type WaitFlags, withWait } from "./draining.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { inRegion, withRegion } from "./region-option.js";
+import {
+  warnOfLosses,
+  type EffectFlags,
+  predictDrainEffect,
+  printEffect,
+  strandedTexts,
+  withDryRunAndForce,
+} from "./drain-effect.js";
+import { drainAndWaitIfAsked, wellConnectedAgent, type WaitFlags, withWait } from "./draining.js";
+import { type CommonOptions, loadFleet, withCommon } from "./options.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 
 type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 
@@ -21,29 +28,29 @@ const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {
   const forceHelp = "drain even if some apps run nowhere else, and skip the countdown on a terminal";
-  withEffect(recorded(withWait(withCommon(withRegion(region.command("drain"))))), forceHelp)
+  withDryRunAndForce(withAuditLogging(withWait(withCommon(withRegion(region.command("drain"))))), forceHelp)
     .description("send a region's traffic to the other regions")
-    .action(inRegion(drain));
-  recorded(withCommon(withRegion(region.command("resume"))))
+    .action(passRegionTo(drain));
+  withAuditLogging(withCommon(withRegion(region.command("resume"))))
     .description("send traffic to a drained region again")
-    .action(inRegion(resume));
+    .action(passRegionTo(resume));
 }
 
 async function drain(region: string, options: DrainFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const agent = await wellConnectedAgent(fleet, region);
   const { apps } = await agent.call(API.listRegionApps, { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
-  const effect = await effectOf(async () => findFleetAgent(fleet), names, { region });
+  const effect = await predictDrainEffect(async () => findFleetAgent(fleet), names, { region });
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   if (options.force !== true) assertAppsRunElsewhere(region, effect);
   await warnOfLosses(options, { region }, effect);
-  // With `--wait`, `drainWith` repeats the request until no agent lists the region's machines any more.
-  const state = await drainWith(async (how) => agent.call(API.drainRegion, how), options);
+  // With `--wait`, `drainAndWaitIfAsked` repeats the request until no agent lists the region's machines any more.
+  const state = await drainAndWaitIfAsked(async (how) => agent.call(API.drainRegion, how), options);
   print(options.output, { ...state, ...effect }, () => `${region} is drained\n`);
 }
 
-function assertAppsRunElsewhere(region: string, effect: Awaited<ReturnType<typeof effectOf>>): void {
+function assertAppsRunElsewhere(region: string, effect: Awaited<ReturnType<typeof predictDrainEffect>>): void {
   // `only_here` lists the apps that run nowhere else. It is null if none was found, but some could not be checked.
   if (effect.only_here?.length === 0) return;
   const message = `${region} is not drained: ${strandedTexts(effect).join("; ")}`;
@@ -57,7 +64,7 @@ function assertAppsRunElsewhere(region: string, effect: Awaited<ReturnType<typeo
 }
 
 async function resume(region: string, options: CommonOptions): Promise<void> {
-  const agent = await wellConnectedAgent(await fleetOf(options), region);
+  const agent = await wellConnectedAgent(await loadFleet(options), region);
   const state = await agent.call(API.resumeRegion);
   print(options.output, state, () => `${region} gets traffic again\n`);
 }

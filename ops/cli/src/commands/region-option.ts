@@ -44,7 +44,7 @@ export function withRegion(command: Command, use: RegionUse = {}): Command {
     if (extra === 1) command.parseOptions(["--region", ...words.splice(formerPlace, 1)]);
     // Commander passes `processedArgs` to the action, which must not receive the region as an argument.
     command.processedArgs = words;
-    if (!isOptional && command.opts<RegionFlags>().region === undefined) throw regionMissing(orGlobal);
+    if (!isOptional && command.opts<RegionFlags>().region === undefined) throw missingRegionError(orGlobal);
   });
 }
 
@@ -59,12 +59,12 @@ export function withRegions(command: Command, help: string, unless: readonly str
     .hook("preAction", () => {
       for (const word of command.args) command.parseOptions(["--region", word]);
       if (unless.some((name) => command.getOptionValue(name) !== undefined)) return;
-      if (command.opts<RegionFlags>().region === undefined) throw regionMissing(false);
+      if (command.opts<RegionFlags>().region === undefined) throw missingRegionError(false);
     });
 }
 
 /** Passes the region of `withRegion` to an action as its first parameter. */
-export function inRegion<Rest extends unknown[]>(
+export function passRegionTo<Rest extends unknown[]>(
   action: (region: string, ...rest: Rest) => Promise<void>,
 ): (this: Command, ...rest: Rest) => Promise<void> {
   return async function (...rest) {
@@ -93,7 +93,7 @@ export function refuseTwoRegions(command: Command): void {
   });
 }
 
-export function regionMissing(orGlobal: boolean): AppError {
+export function missingRegionError(orGlobal: boolean): AppError {
   return new AppError("bad-request", "the region is missing", {
     hint: `Add --region REGION${orGlobal ? ", or --global" : ""}.`,
   });

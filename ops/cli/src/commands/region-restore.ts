@@ -12,10 +12,10 @@
 import { openSource } from "@patina/backup";
 import { agentsOf, GLOBAL_CLUSTER } from "@patina/operator";
 import { readmitRegion, restoreCluster } from "@patina/restore";
-import { confirmPlan } from "../operations/destructive.js";
+import { confirmOrReportDryRun } from "../operations/destructive.js";
 import { note, print } from "../output.js";
 import { movesText } from "./moves-text.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import { type RunFlags, type RestoreOutcome, runRestore } from "./restore-run.js";
 import { dryRunText, restoredText, rolledBackText } from "./restore-text.js";
 
@@ -75,12 +75,12 @@ export async function rollback(cluster: string, options: RollbackFlags): Promise
  * region from a fresh checkpoint as a new generation. The plan comes first, so that a dry run takes no checkpoint.
  */
 export async function readmit(region: string, options: RunFlags): Promise<void> {
-  agentsOf(await fleetOf(options), region); // Throws if the region is unknown.
+  agentsOf(await loadFleet(options), region); // Throws if the region is unknown.
   const plan = [
     `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
     "set aside any writes made between the checkpoint and the restart",
   ];
-  if (!(await confirmPlan(options, plan))) return;
+  if (!(await confirmOrReportDryRun(options, plan))) return;
   const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
   printRolledBack(options, await runRestore(readmitting, options, readmitRegion));
 }

@@ -14,14 +14,14 @@ import { findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited, useCaller, waitUnti
 import type { FleetDir } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { openMatchingFleetDir } from "../contexts/fleet-dir.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, print, seconds } from "../output.js";
 import { withJoinBundleOptions } from "./dir-option.js";
 import type { BundleFlags } from "./fleet-delivery.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { type CommonOptions, loadFleet, withCommon } from "./options.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 
 type ForgetFlags = BundleFlags & DestructiveFlags;
 
@@ -32,19 +32,19 @@ const DISTRUSTED_WITHIN_MS = 6000;
 const PROBE_TIMEOUT_MS = 2000;
 
 export function addRegionRetire(region: Command): void {
-  destructive(withJoinBundleOptions(withCommon(withRegion(region.command("retire")))))
+  withDestructiveOptions(withJoinBundleOptions(withCommon(withRegion(region.command("retire")))))
     .description(
       "remove a stopped region; run it once to update the routers' join bundles, and again to remove the region's apps",
     )
-    .action(inRegion(retire));
+    .action(passRegionTo(retire));
   addRegionForget(region, "forget");
 }
 
 export function addRegionForget(parent: Command, name: string): void {
-  destructive(withJoinBundleOptions(withRegion(parent.command(name, { hidden: true }))))
+  withDestructiveOptions(withJoinBundleOptions(withRegion(parent.command(name, { hidden: true }))))
     .description("create join bundles that make the routers reject a region")
     .action(
-      inRegion(async (region, flags: ForgetFlags) => {
+      passRegionTo(async (region, flags: ForgetFlags) => {
         const { FleetDir: Directory } = await import("@patina/provisioning");
         const dir = new Directory(flags.dir);
         await distrustRegion(dir, region, await runningAgentNames(dir, region), flags);
@@ -53,8 +53,8 @@ export function addRegionForget(parent: Command, name: string): void {
 }
 
 async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
-  const fleet = await fleetOf(flags);
-  const dir = await directoryOf(fleet, flags.dir);
+  const fleet = await loadFleet(flags);
+  const dir = await openMatchingFleetDir(fleet, flags.dir);
   // Join bundles can only be written from a fleet directory, so an operator without one goes straight to step 2.
   if (dir === undefined) return removeApps(fleet, region, flags, { hasNewBundles: false });
   const isSecondRun = !dir.read().regions.includes(region);
@@ -68,8 +68,8 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
 }
 
 async function assertStopped(fleet: Fleet, dir: FleetDir, region: string): Promise<void> {
-  const { answersRouters } = await import("@patina/restore");
-  const respondsToRouters = await answersRouters(fleet, region);
+  const { isReachableFromRouter } = await import("@patina/restore");
+  const respondsToRouters = await isReachableFromRouter(fleet, region);
   const running = await runningAgentNames(dir, region, fleet);
   if (running.length > 0 || respondsToRouters === true) {
     const who =
@@ -119,11 +119,11 @@ async function distrustRegion(
     `take its ${counted(hosts.length, "host")} off the list in ${dir.dir}`,
   ];
   if (running.length > 0) plan.push(`cut off agents that are still RUNNING: ${running.join(", ")}`);
-  if (!(await confirmPlan(flags, plan))) return;
+  if (!(await confirmOrReportDryRun(flags, plan))) return;
   const revertCommand = `patina region add --region ${region}`;
-  const auditEvent = new ReportedEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
+  const auditEvent = new CommandAuditEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
   await auditEvent.begin(`No host has changed. \`${revertCommand}\` makes sure that the directory lists the region.`);
-  await auditEvent.around(async () => {
+  await auditEvent.runAndRecordOutcome(async () => {
     const routers = dir.retire(region).machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
     const { distributeBundles } = await import("./fleet-delivery.js");
     await distributeBundles(dir, routers, flags);
@@ -153,7 +153,7 @@ async function removeApps(
     `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard from it ${seconds(known.ageMs)} ago`,
     "answer `absent` for the apps that ran only there",
   ];
-  if (!(await confirmPlan(flags, plan))) return;
+  if (!(await confirmOrReportDryRun(flags, plan))) return;
   const done = await router
     .call(API.retireRegion, { path: { region }, timeoutMs: RETIRE_TIMEOUT_MS })
     .catch((thrown: unknown) => {

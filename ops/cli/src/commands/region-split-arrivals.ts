@@ -7,7 +7,7 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import { findRegionAgent, isUnreachable, waitUntil } from "@patina/operator";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import type { Split } from "./region-split-prepare.js";
 
 /** After `patina join`, it takes a few seconds until routers know a new region and its members know a new worker. */
@@ -39,7 +39,7 @@ export async function arrivedWorkers(initialSplit: Split): Promise<{ split: Spli
     }
     if (inTransfer.length === 0 || inTransfer.some((worker) => workers.includes(worker))) return true;
     // Discover the fleet again, because the new region or its workers may only just have appeared.
-    fleet = await fleetOf(flags);
+    fleet = await loadFleet(flags);
     return false;
   };
   await waitUntil(checkArrival, JOINED_WITHIN_MS);

@@ -7,9 +7,9 @@ import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
 import { pc } from "../colours.js";
-import { directoryOf } from "../contexts/fleet-dir.js";
-import { announcePlan } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { openMatchingFleetDir } from "../contexts/fleet-dir.js";
+import { confirmUnlessDryRun } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
 import { ignoreUnknownMember } from "./find-worker.js";
 import { arrivedWorkers } from "./region-split-arrivals.js";
@@ -26,15 +26,18 @@ export async function finishSplit(initialSplit: Split): Promise<void> {
   const toEvict = await workersToEvict(source, workers);
   const allMachines = [...idsByWorker].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
 
-  const shouldProceed = await announcePlan(flags, planLines(split, idsByWorker, toEvict));
+  const shouldProceed = await confirmUnlessDryRun(flags, planLines(split, idsByWorker, toEvict));
   if (shouldProceed) {
-    const auditEvent = new ReportedEvent(fleet, from, "split", `to ${to}`);
+    const auditEvent = new CommandAuditEvent(fleet, from, "split", `to ${to}`);
     await auditEvent.begin("Each machine is listed in one of the regions. Run the command again to move the rest.");
     const work = async (): Promise<void> => {
       for (const [worker, ids] of idsByWorker) await moveMachinesOf(split, source, worker, ids);
       for (const worker of toEvict) await revokeAndEvict(split, source, worker);
     };
-    await auditEvent.around(work, () => ({ outcome: "done", detail: counted(allMachines.length, "machine") }));
+    await auditEvent.runAndRecordOutcome(work, () => ({
+      outcome: "done",
+      detail: counted(allMachines.length, "machine"),
+    }));
   } else {
     for (const { id, worker } of allMachines) note(pc.dim(`${id} on ${worker}`));
   }
@@ -74,7 +77,7 @@ async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClien
     regions: { ...fleet.regions, [from]: (fleet.regions[from] ?? []).filter(({ name }) => name !== worker) },
   };
   for (const node of nodes) await revokeHost(fleetWithoutWorker, from, node, undefined);
-  const fleetDir = await directoryOf(fleet, flags.dir);
-  fleetDir?.forgetKey({ cluster: from, name: worker, address: "" }); // Deletes the operator's copy of its old key.
+  const fleetDir = await openMatchingFleetDir(fleet, flags.dir);
+  fleetDir?.deleteHostCredentials({ cluster: from, name: worker, address: "" }); // Deletes the operator's copy of its old key.
   for (const node of nodes) await source.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
 }

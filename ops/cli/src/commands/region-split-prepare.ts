@@ -12,8 +12,8 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/operator";
 import type { FleetDir, FleetHost } from "@patina/provisioning";
-import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmPlan, type DestructiveFlags } from "../operations/destructive.js";
+import { openMatchingFleetDir } from "../contexts/fleet-dir.js";
+import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/destructive.js";
 import { note } from "../output.js";
 import { wellConnectedAgent } from "./draining.js";
 import type { BundleFlags } from "./fleet-delivery.js";
@@ -32,7 +32,7 @@ export interface Split {
 
 export async function prepare(split: Split, workers: readonly string[]): Promise<void> {
   const { fleet, from, to, flags } = split;
-  const dir = await directoryOf(fleet, flags.dir);
+  const dir = await openMatchingFleetDir(fleet, flags.dir);
   const hostsOfBothRegions = dir?.read(to).machines.filter(({ cluster }) => cluster === from || cluster === to) ?? [];
   const agent = await wellConnectedAgent(fleet, from);
   const plan: string[] = [];
@@ -43,7 +43,7 @@ export async function prepare(split: Split, workers: readonly string[]): Promise
       throw new AppError("bad-request", `${to} has a host ${name} already`, { hint: "Remove that host first." });
     plan.push(...planForWorker(split, { name, drained }, host));
   }
-  if (!(await confirmPlan(flags, plan))) return;
+  if (!(await confirmOrReportDryRun(flags, plan))) return;
 
   for (const name of workers) await agent.call(API.awaitTransfer, { path: { name } });
   const movingHosts = hostsOfBothRegions

@@ -9,16 +9,16 @@
  */
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
-import { destructive } from "../operations/destructive.js";
+import { withDestructiveOptions } from "../operations/destructive.js";
 import { withJoinBundleOptions } from "./dir-option.js";
-import { collect, fleetOf, withCommon } from "./options.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { collect, loadFleet, withCommon } from "./options.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 import { finishSplit } from "./region-split-finish.js";
 import { prepare, type SplitFlags } from "./region-split-prepare.js";
 
 export function addRegionSplit(region: Command): void {
   const command = withRegion(region.command("split"), { help: "the workers' old region" });
-  destructive(withJoinBundleOptions(withCommon(command)))
+  withDestructiveOptions(withJoinBundleOptions(withCommon(command)))
     .description(
       "transfer workers and their machines to another region; run it with --worker, and again without it once the workers have joined",
     )
@@ -31,12 +31,12 @@ export function addRegionSplit(region: Command): void {
     .option("--table <table>", "the table that holds the machines", "machines")
     .option("--column <column>", "the column that holds each machine's worker", "worker")
     .action(
-      inRegion(async (from, to: string, flags: SplitFlags) => {
+      passRegionTo(async (from, to: string, flags: SplitFlags) => {
         if (from === to)
           throw new AppError("bad-request", `${to} is the workers' old region`, {
             hint: "Specify two different regions.",
           });
-        const split = { fleet: await fleetOf(flags), from, to, flags };
+        const split = { fleet: await loadFleet(flags), from, to, flags };
         await (flags.worker === undefined ? finishSplit(split) : prepare(split, flags.worker));
       }),
     );

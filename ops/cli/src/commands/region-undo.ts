@@ -11,13 +11,13 @@ import type { Action } from "@patina/backup";
 import { undoRegion } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
-import { destructive, type DestructiveFlags, dryRunUnlessYes } from "../operations/destructive.js";
-import { ReportedEvent } from "../operations/operation.js";
+import { withDestructiveOptions, type DestructiveFlags, dryRunUnlessYes } from "../operations/destructive.js";
+import { CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
-import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { onSameFleet, sqlWord } from "./suggestions.js";
-import { checkpointArgument, timeArgument } from "./typed-times.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { collect, type CommonOptions, loadFleet, withCommon } from "./options.js";
+import { addFleetFlag, shellQuoteSql } from "./suggestions.js";
+import { checkpointArgument, parseTimeToMs } from "./typed-times.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 import {
   differenceText,
   eventOutcomeOfRewrite,
@@ -53,7 +53,7 @@ export function addRegionUndo(region: Command): void {
   const command = withRegion(region.command("undo"))
     .description("revert rows to an earlier state while the region keeps running")
     .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", checkpointArgument)
-    .option("--until <time>", "do not revert rows that were written after this time (default: now)", timeArgument)
+    .option("--until <time>", "do not revert rows that were written after this time (default: now)", parseTimeToMs)
     .option("--table <table>", "revert only this table (repeatable)", collect)
     .option(
       "--where <sql>",
@@ -67,9 +67,9 @@ export function addRegionUndo(region: Command): void {
     )
     .option("--handoffs", "also revert rows that have since been transferred to another worker")
     .option("--ignore-old-moves", "continue even if the region may have forgotten machine moves made since --to");
-  destructive(withCommon(withRewriting(command)), { needsYes: true })
+  withDestructiveOptions(withCommon(withRewriting(command)), { needsYes: true })
     .addHelpText("after", HELP)
-    .action(inRegion(undo));
+    .action(passRegionTo(undo));
 }
 
 /** Rejects a second `--where`. Commander would drop the first condition, and so revert more rows than intended. */
@@ -87,10 +87,10 @@ function actionsOf(text: string, before: readonly Action[] = []): Action[] {
 async function undo(region: string, flags: UndoFlags): Promise<void> {
   const { to, until: untilMs, table: tables, where, only = [...UNDONE_BY.values()] } = flags;
   assertUntilFollowsTo(flags);
-  const fleet = await fleetOf(flags);
+  const fleet = await loadFleet(flags);
   const auditSubject = [`to ${to}`, ...(tables ?? [])];
   if (where !== undefined) auditSubject.push(`where ${where}`);
-  const auditEvent = new ReportedEvent(fleet, region, "undo", auditSubject.join(", "));
+  const auditEvent = new CommandAuditEvent(fleet, region, "undo", auditSubject.join(", "));
   const request = {
     fleet,
     region,
@@ -104,7 +104,7 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     notesDir: join(configDir(), "undos"), // Where this workstation records unfinished undos.
     ...rewriteOptions(dryRunUnlessYes(flags), auditEvent),
   };
-  const result = await auditEvent.around(async () => undoRegion(request), eventOutcomeOfRewrite);
+  const result = await auditEvent.runAndRecordOutcome(async () => undoRegion(request), eventOutcomeOfRewrite);
   reportResult(region, flags, result);
 }
 
@@ -149,12 +149,12 @@ function commandLineToApply(region: string, flags: UndoFlags, until: string): st
   const { to, table = [], where, only = [], absentOwners, reason } = flags;
   const words = ["patina", "region", "undo", "--region", region];
   for (const name of table) words.push(`--table ${shellWord(name)}`);
-  if (where !== undefined) words.push(`--where ${sqlWord(where)}`);
+  if (where !== undefined) words.push(`--where ${shellQuoteSql(where)}`);
   for (const [what, action] of UNDONE_BY) if (only.includes(action)) words.push(`--only ${what}`);
   if (flags.handoffs === true) words.push("--handoffs");
   if (flags.ignoreOldMoves === true) words.push("--ignore-old-moves");
   if (absentOwners !== "refuse") words.push(`--absent-owners ${absentOwners}`);
   if (reason !== undefined) words.push(`--reason ${shellWord(reason)}`);
   words.push(`--to ${to} --until ${until} --yes`);
-  return onSameFleet(words.join(" "), flags);
+  return addFleetFlag(words.join(" "), flags);
 }

@@ -5,11 +5,11 @@
  */
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { Command } from "commander";
-import { destructive } from "../operations/destructive.js";
+import { withDestructiveOptions } from "../operations/destructive.js";
 import { withCommon } from "./options.js";
 import { addRegionAdd } from "./region-add.js";
 import { addRegionDrain } from "./region-drain.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 import { readmit, REGIONS, restore, type RestoreFlags, rollback, type RollbackFlags } from "./region-restore.js";
 import { addRegionRetire } from "./region-retire.js";
 import { addRegionSplit } from "./region-split.js";
@@ -28,11 +28,11 @@ export function addRegion(program: Command): void {
   withRestoreOptions(withRegion(region.command("restore"), { orGlobal: true }))
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
     .option("--source-key-file <file>", "the key file for --source, if that store is signed or encrypted")
-    .action(inRegion(restore));
-  withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true })).action(inRegion(rollback));
-  destructive(withCommon(withRegion(region.command("readmit"))))
+    .action(passRegionTo(restore));
+  withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true })).action(passRegionTo(rollback));
+  withDestructiveOptions(withCommon(withRegion(region.command("readmit"))))
     .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
-    .action(inRegion(readmit));
+    .action(passRegionTo(readmit));
   addRegionUndo(region);
   addRegionSplit(region);
   addRegionRetire(region);
@@ -45,21 +45,23 @@ export function addRegion(program: Command): void {
   withRollbackOptions(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
     rollback(GLOBAL_CLUSTER, options),
   );
-  destructive(withCommon(global.command("rebuild")))
+  withDestructiveOptions(withCommon(global.command("rebuild")))
     .description("discard the index, and build it from the regions again")
     .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
 function withRestoreOptions(command: Command): Command {
   const from = `${CHECKPOINT_HELP}. With --global, \`${REGIONS}\` builds the index from the regions`;
-  return destructive(withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")))
+  return withDestructiveOptions(
+    withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")),
+  )
     .requiredOption("--from <checkpoint>", from, checkpointArgument)
     .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
     .option("--replace", "replace existing data; agents restart, and keep their old data directories");
 }
 
 function withRollbackOptions(command: Command): Command {
-  return destructive(
+  return withDestructiveOptions(
     withCommon(command.description("reset a running cluster to a checkpoint, as a new generation")),
   ).requiredOption("--to <checkpoint>", CHECKPOINT_HELP, checkpointArgument);
 }

@@ -7,11 +7,11 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, sourceOfCluster } from "@patina/endpoints";
-import { learnApi, useCaller } from "@patina/operator";
+import { rememberClusterOfUrl, useCaller } from "@patina/operator";
 import { keepClusterRegistered, leaveCluster, waitForAgent } from "@patina/registrar";
 import { configDir } from "../contexts/contexts.js";
 import { localAgent } from "../contexts/local-agent.js";
-import { notRegional, type RegistrarFlags, say, stopAtSignals } from "./register-process.js";
+import { notRegionalAgentError, type RegistrarFlags, say, stopAtSignals } from "./register-process.js";
 
 export interface KubernetesFlags extends RegistrarFlags {
   readonly kubernetesApi?: string;
@@ -79,10 +79,10 @@ function parseAgentUrls(list: string): string[] {
 
 async function identifyRegion(client: PatinaClient, agents: readonly string[]): Promise<string> {
   const region = await regionAt(client, agents.length);
-  for (const agent of agents) learnApi(agent, region); // The region determines which credential is sent.
+  for (const agent of agents) rememberClusterOfUrl(agent, region); // The region determines which credential is sent.
   // Only a worker's agent reports a worker name as `self`.
-  if ((await client.callIfThere(API.listWorkers))?.self === undefined)
-    throw notRegional(client, "Name agents of the cluster's region.");
+  if ((await client.callIfRouteExists(API.listWorkers))?.self === undefined)
+    throw notRegionalAgentError(client, "Name agents of the cluster's region.");
   return region;
 }
 

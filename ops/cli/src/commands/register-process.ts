@@ -29,6 +29,6 @@ export function stopAtSignals(): AbortController {
   return stop;
 }
 
-export function notRegional({ url }: PatinaClient, hint: string): AppError {
+export function notRegionalAgentError({ url }: PatinaClient, hint: string): AppError {
   return new AppError("bad-request", `${url} is not a regional agent of this release`, { hint });
 }

@@ -7,11 +7,11 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { parseAddress } from "@patina/endpoints";
-import { learnApi, useCaller } from "@patina/operator";
+import { rememberClusterOfUrl, useCaller } from "@patina/operator";
 import { ConsulApi, keepRegistered, leave, waitForAgent, type Worker } from "@patina/registrar";
 import { configDir } from "../contexts/contexts.js";
 import { localAgent } from "../contexts/local-agent.js";
-import { notRegional, type RegistrarFlags, say, stopAtSignals } from "./register-process.js";
+import { notRegionalAgentError, type RegistrarFlags, say, stopAtSignals } from "./register-process.js";
 
 export interface WorkerFlags extends RegistrarFlags {
   readonly address?: string;
@@ -39,12 +39,12 @@ export async function registerWorker(flags: WorkerFlags): Promise<void> {
 
 /** Asks the agent for its region, worker name and address, and returns them under the names that Consul uses. */
 async function identify(client: PatinaClient, address: string | undefined): Promise<Worker["self"]> {
-  // Load the user's credentials. Once the agent has named its region, `learnApi` selects the one to send.
+  // Load the user's credentials. Once the agent has named its region, `rememberClusterOfUrl` selects the one to send.
   useCaller({ regions: {}, global: [] }, process.env);
   const { cluster: region = "" } = await client.call(API.getLiveness);
-  learnApi(client.url, region);
-  const { self: worker } = (await client.callIfThere(API.listWorkers)) ?? {};
-  if (worker === undefined) throw notRegional(client, "Name this worker's own agent.");
+  rememberClusterOfUrl(client.url, region);
+  const { self: worker } = (await client.callIfRouteExists(API.listWorkers)) ?? {};
+  if (worker === undefined) throw notRegionalAgentError(client, "Name this worker's own agent.");
   const text = address ?? (await client.call(API.listMembers)).self.address;
   const host = parseAddress(text)?.host;
   if (host === undefined) throw new AppError("bad-request", `--address ${text}: must be a name or an address`);

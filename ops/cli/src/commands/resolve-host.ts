@@ -23,7 +23,7 @@ export async function findHost(
   // The host in question is asked last, because it may be down or compromised.
   const client = await findAgent([...agents.filter(({ name }) => name !== given), ...namedAgents], cluster);
   const membership = await client.call(API.listMembers);
-  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
+  const { workers = [] } = (await client.callIfRouteExists(API.listWorkers)) ?? {};
 
   const { self, members, names: routerNames = {} } = membership;
   const apiByNode = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));

@@ -8,14 +8,14 @@ import { callerName, type Fleet, GLOBAL_CLUSTER, type MovesFound, settleMoves } 
 import type { RestoreCluster, RestoredCluster } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { pc } from "../colours.js";
-import { operatorClaimant } from "../contexts/claimant.js";
-import { announcePlan, type DestructiveFlags } from "../operations/destructive.js";
-import { onInterrupt } from "../operations/interruption.js";
+import { storeOwnershipEvidence } from "../contexts/claimant.js";
+import { confirmUnlessDryRun, type DestructiveFlags } from "../operations/destructive.js";
+import { setInterruptMessage } from "../operations/interruption.js";
 import { userAtHost } from "../operations/operation.js";
 import { note, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
-import { noteGhosts } from "./ghosts.js";
-import { type CommonOptions, fleetOf } from "./options.js";
+import { warnOfStaleIndexApps } from "./ghosts.js";
+import { type CommonOptions, loadFleet } from "./options.js";
 import { planLines } from "./restore-plan-text.js";
 
 export interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
@@ -40,7 +40,7 @@ export async function runRestore(
 ): Promise<RestoreOutcome> {
   const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
-  const found = await fleetOf(options);
+  const found = await loadFleet(options);
   // With `--store`, use only that store, and none of the fallback stores (`successors`).
   const fleet =
     store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
@@ -54,19 +54,19 @@ export async function runRestore(
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {
       progress.end();
-      if (!isConfirmed) await announcePlan(options, planLines(plan, fleet, isCopyOfOtherFleet));
+      if (!isConfirmed) await confirmUnlessDryRun(options, planLines(plan, fleet, isCopyOfOtherFleet));
       // Set the message that Ctrl-C prints. `onStage` replaces it once the restore starts to take effect.
-      onInterrupt(`${cluster} stays as it is.`);
+      setInterruptMessage(`${cluster} stays as it is.`);
     },
-    onStage: (stage, generation) => onInterrupt(interruptedText(cluster, stage, generation)),
-    claimant: operatorClaimant(fleet, cluster), // Evidence that the store's checkpoints belong to this fleet.
+    onStage: (stage, generation) => setInterruptMessage(interruptedText(cluster, stage, generation)),
+    claimant: storeOwnershipEvidence(fleet, cluster), // Evidence that the store's checkpoints belong to this fleet.
     onProgress: (where, at) => progress.show(where, at),
     say: (message) => {
       progress.end();
       note(pc.dim(message));
     },
   }).finally(() => progress.end());
-  if (dryRun === true) await announcePlan(options, planLines(result, fleet, isCopyOfOtherFleet));
+  if (dryRun === true) await confirmUnlessDryRun(options, planLines(result, fleet, isCopyOfOtherFleet));
   const moves = await reconcileWithFleet(fleet, cluster, result, options);
   return { result, moves, took: seconds(systemNow().monotonicMs - began) };
 }
@@ -94,7 +94,7 @@ async function reconcileWithFleet(
       "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );
   // Ghosts are apps that the global index lists for the region, although the region no longer has them.
-  if (isRunningRegion) await noteGhosts(fleet, cluster, options);
+  if (isRunningRegion) await warnOfStaleIndexApps(fleet, cluster, options);
   return moves;
 }
 

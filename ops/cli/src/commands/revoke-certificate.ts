@@ -11,11 +11,11 @@ import { certificateFor, type Fleet } from "@patina/operator";
 import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId } from "@patina/security";
 import { systemNow } from "@patina/system";
-import { confirmPlan, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print } from "../output.js";
 import { clusterOf, type ClusterOptions } from "./cluster-option.js";
 import { chosenToKeep, issuedLines, type KeepFlags, takeOverTokens, tokensRevokedWith } from "./issued-tokens.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import { revokeCredential, type Revoked, revokedText } from "./revoking.js";
 
 type Flags = ClusterOptions & DestructiveFlags;
@@ -23,7 +23,7 @@ type Flags = ClusterOptions & DestructiveFlags;
 const SERIAL = /^[0-9a-f:]{16,60}$/i;
 
 export async function certificate(given: string, options: Flags & KeepFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const cluster = clusterOf(options);
   const isSerial = !existsSync(given) && SERIAL.test(given);
   const serial = isSerial ? given : await serialIn(given, cluster);
@@ -36,7 +36,7 @@ export async function certificate(given: string, options: Flags & KeepFlags): Pr
   const earlier = replaced.length === 0 ? "" : `, with the ${replaced.length} that it replaced,`;
   const subject = `certificate ${serial}${earlier}`;
   const plan = [`revoke ${subject} in ${cluster} permanently`, ...issuedLines(issuedTokens, tokensToKeep)];
-  if (!(await confirmPlan(options, plan))) return;
+  if (!(await confirmOrReportDryRun(options, plan))) return;
 
   const takenOver = await takeOverTokens(fleet, cluster, ids, tokensToKeep);
   const revokedTokens: NonNullable<Revoked["tokens"]>[number][] = [];

@@ -10,11 +10,11 @@ import { clusterFlag, shellWord } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { type Command, Option } from "commander";
-import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
 import { tokenPlan } from "./issued-tokens.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import { certificate } from "./revoke-certificate.js";
 import { findHost } from "./resolve-host.js";
 import { revokeCredential, revokedText, revokeHost } from "./revoking.js";
@@ -26,7 +26,7 @@ type TokenFlags = Flags & { join?: boolean; keepIssued?: boolean };
 
 export function addRevoke(program: Command): void {
   const revoke = program.command("revoke").description("permanently revoke a token or a client certificate");
-  const revoking = (command: Command): Command => destructive(withCluster(command));
+  const revoking = (command: Command): Command => withDestructiveOptions(withCluster(command));
   revoking(revoke.command("token").description("revoke an API token or a join token"))
     .argument("<id>", "the token's id, or the token itself")
     .option("--join", "treat the id as a join token's, even if `patina token list` does not show it")
@@ -50,7 +50,7 @@ export function addRevoke(program: Command): void {
 
 /** Revokes an API token, or a join token, with which new hosts join a region. `given` is the token or its id. */
 async function token(given: string, options: TokenFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const cluster = clusterOf(options);
   const isWholeJoinToken = idInJoinToken(given) !== undefined;
   // `--keep-issued` applies only to API tokens.
@@ -75,7 +75,7 @@ async function revokeKeepingIssuedTokens(fleet: Fleet, cluster: string, given: s
 
 /** Revokes a token of either kind, together with the tokens that were created with it. */
 async function revokeWithIssuedTokens(fleet: Fleet, cluster: string, id: string, options: Flags): Promise<void> {
-  if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, {})))) return;
+  if (!(await confirmOrReportDryRun(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));
@@ -108,12 +108,12 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
 
 /** Revokes a host, and then tells the operator which command will remove it from its cluster. */
 async function host(given: string, options: Flags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const cluster = clusterOf(options);
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
-  if (!(await confirmPlan(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
+  if (!(await confirmOrReportDryRun(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
   const otherAgents = fleet.regions[cluster]?.filter((it) => it.api !== api) ?? [];
-  const hostIndex = await WorkerHostIndex.at(otherAgents); // Lists the region's hosts, for the advice below.
+  const hostIndex = await WorkerHostIndex.fetchFrom(otherAgents); // Lists the region's hosts, for the advice below.
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =
@@ -127,7 +127,7 @@ async function host(given: string, options: Flags): Promise<void> {
 
 async function list(options: ClusterOptions): Promise<void> {
   const cluster = clusterOf(options);
-  const client = await findAgent(agentsOfCluster(await fleetOf(options), cluster), cluster);
+  const client = await findAgent(agentsOfCluster(await loadFleet(options), cluster), cluster);
   const { revocations } = await client.call(API.listRevocations);
   print(options.output, revocations, () =>
     renderTable(

@@ -8,8 +8,8 @@ import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
-import { type DestructiveFlags, announcePlan } from "../operations/destructive.js";
-import type { ReportedEvent } from "../operations/operation.js";
+import { type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.js";
+import type { CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, renderTable } from "../output.js";
 
 export interface RewriteFlags {
@@ -51,12 +51,12 @@ function rowsOf(text: string): number {
 }
 
 /** Connects a rewrite to the terminal. Once the plan is confirmed, the start of `event` goes into the audit log. */
-export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: ReportedEvent): RewriteOptions {
+export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: CommandAuditEvent): RewriteOptions {
   const { absentOwners, show, dryRun } = flags;
   const confirm = async ({ counts }: Difference): Promise<void> => {
     const written = counts.filter(({ outcome }) => ["insert", "update", "delete"].includes(outcome));
     const plan = written.map(({ outcome, rows, table }) => `${outcome} ${counted(rows, "row")} of ${table}`);
-    if (!(await announcePlan(flags, plan.length === 0 ? ["write no row"] : plan))) return;
+    if (!(await confirmUnlessDryRun(flags, plan.length === 0 ? ["write no row"] : plan))) return;
     await event.begin("The rows that were already written are kept. Run the command again to write the rest.");
   };
   const say = (message: string): void => note(pc.dim(message));

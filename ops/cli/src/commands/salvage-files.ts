@@ -8,7 +8,7 @@ import { salvageId } from "@patina/backup";
 import { AppError, EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, findAgent, type Fleet } from "@patina/operator";
-import { type HeldFile, heldFiles, type SalvageFilters, type Source } from "@patina/restore";
+import { type HeldFile, listAgentSalvageFiles, type SalvageFilters, type Source } from "@patina/restore";
 import { note } from "../output.js";
 import type { CommonOptions } from "./options.js";
 
@@ -34,7 +34,7 @@ export async function sourcesOf(
       hint: "Use either these options or local files, but not both.",
     });
   const client = await findAgent(agentsOfCluster(fleet, flags.region), flags.region);
-  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
+  const { workers = [] } = (await client.callIfRouteExists(API.listWorkers)) ?? {};
   const sources = files.length > 0 ? files : await selectedFiles(fleet, flags);
   return { sources, workers: new Map(workers.map(({ node, worker }) => [node, worker])) };
 }
@@ -50,7 +50,7 @@ export async function selectedFiles(fleet: Fleet, { region, agent, rollback }: R
     const hint = `Its agents are ${clusterAgents.map(({ name }) => name).join(", ")}.`;
     throw new AppError("member-unknown", `${region} has no agent ${agent}`, { hint });
   }
-  const { files, silent: unreachableWarnings } = await heldFiles(agents);
+  const { files, silent: unreachableWarnings } = await listAgentSalvageFiles(agents);
   for (const warning of unreachableWarnings) note(warning);
   if (unreachableWarnings.length > 0) process.exitCode = EXIT.unreachable;
   // A file's `rollback` is the generation that its rollback started, or null if the file has another cause.
@@ -73,10 +73,14 @@ function noteUnmatchedRollbacks(available: ReadonlySet<number>, requested: reado
  * Returns the agents' files that correspond to these sources, so that the agents can be told to stop reporting them. A
  * local copy is matched by reading it again, so pipes are skipped.
  */
-export async function originalsOf(fleet: Fleet, region: string, sources: readonly Source[]): Promise<HeldFile[]> {
+export async function matchingAgentFiles(
+  fleet: Fleet,
+  region: string,
+  sources: readonly Source[],
+): Promise<HeldFile[]> {
   // The sources are either all local paths, or all files that agents hold.
   const paths = sources.filter((source) => typeof source === "string");
   if (paths.length === 0) return sources.filter((source) => typeof source !== "string");
   const ids = new Set(await Promise.all(paths.filter((path) => statSync(path).isFile()).map(salvageId)));
-  return (await heldFiles(agentsOfCluster(fleet, region))).files.filter(({ id }) => ids.has(id));
+  return (await listAgentSalvageFiles(agentsOfCluster(fleet, region))).files.filter(({ id }) => ids.has(id));
 }

@@ -7,10 +7,10 @@
 import { AppError, messageOf } from "@patina/base";
 import { countSalvage, dismissFile, replaySalvage, RowFilter } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
-import { destructive, type DestructiveFlags } from "../operations/destructive.js";
-import { recorded, ReportedEvent } from "../operations/operation.js";
+import { withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { withAuditLogging, CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, print, renderTable } from "../output.js";
-import { collect, fleetOf, withCommon } from "./options.js";
+import { collect, loadFleet, withCommon } from "./options.js";
 import { globalOption } from "./region-option.js";
 import {
   differenceText,
@@ -20,8 +20,8 @@ import {
   rewriteOptions,
   withRewriting,
 } from "./rewriting.js";
-import { originalsOf, type RegionFlags, type SalvageFlags, selectedFiles, sourcesOf } from "./salvage-files.js";
-import { timeArgument } from "./typed-times.js";
+import { matchingAgentFiles, type RegionFlags, type SalvageFlags, selectedFiles, sourcesOf } from "./salvage-files.js";
+import { parseTimeToMs } from "./typed-times.js";
 
 const REGION = ["--region <region>", "the region whose saved rows to use"] as const;
 
@@ -37,7 +37,7 @@ export function addSalvage(program: Command): void {
     .option(...REGION)
     .addOption(globalOption())
     .action(list);
-  destructive(withRewriting(withRowFilters(salvage.command("replay"))))
+  withDestructiveOptions(withRewriting(withRowFilters(salvage.command("replay"))))
     .description("write saved rows back to the cluster, except those that have changed since")
     .requiredOption(...REGION)
     .addOption(globalOption())
@@ -46,7 +46,7 @@ export function addSalvage(program: Command): void {
       "continue even if the region may have forgotten machine moves made since the rows were written",
     )
     .action(replay);
-  recorded(withFileSelection(salvage.command("dismiss")))
+  withAuditLogging(withFileSelection(salvage.command("dismiss")))
     .description("stop reporting saved rows, without deleting their files from the hosts")
     .requiredOption(...REGION)
     .addOption(globalOption())
@@ -68,8 +68,8 @@ function withRowFilters(command: Command): Command {
     .option("--table <table>", "select only rows of this table (repeatable)", collect)
     .option("--origin <writer>", "select only rows from this writer (repeatable)", collect)
     .option("--except-origin <writer>", "skip rows from this writer (repeatable)", collect)
-    .option("--since <time>", "select only rows written at or after this time", timeArgument)
-    .option("--until <time>", "select only rows written before this time", timeArgument)
+    .option("--since <time>", "select only rows written at or after this time", parseTimeToMs)
+    .option("--until <time>", "select only rows written before this time", parseTimeToMs)
     .addHelpText("after", HELP);
 }
 
@@ -87,7 +87,7 @@ async function list(files: readonly string[], flags: SalvageFlags): Promise<void
   const { sources, workers } =
     region === undefined
       ? { sources: files, workers: new Map<string, string>() }
-      : await sourcesOf(await fleetOf(flags), files, { ...flags, region });
+      : await sourcesOf(await loadFleet(flags), files, { ...flags, region });
   const filter = new RowFilter(flags, workers);
   const counts = (await countSalvage(sources, filter)).map((it) => ({ ...it, worker: workers.get(it.node) }));
   for (const writer of filter.unknownWriters)
@@ -105,13 +105,13 @@ async function replay(
   flags: RegionFlags & RewriteFlags & DestructiveFlags & { ignoreOldMoves?: boolean },
 ): Promise<void> {
   const { region, dryRun = false } = flags;
-  const fleet = await fleetOf(flags);
+  const fleet = await loadFleet(flags);
   const { sources, workers } = await sourcesOf(fleet, files, flags);
   const filter = new RowFilter(flags, workers);
   const subject = flags.rollback === undefined ? "salvaged rows" : `rows of rollback ${flags.rollback.join(", ")}`;
-  const event = new ReportedEvent(fleet, region, "replay", subject);
+  const event = new CommandAuditEvent(fleet, region, "replay", subject);
   const wanted = { fleet, cluster: region, sources, filter, ignoresOldMoves: flags.ignoreOldMoves === true };
-  const { finished, ...result } = await event.around(
+  const { finished, ...result } = await event.runAndRecordOutcome(
     async () => replaySalvage({ ...wanted, ...rewriteOptions(flags, event) }),
     eventOutcomeOfRewrite,
   );
@@ -123,7 +123,7 @@ async function replay(
   failIfUnwritten(result);
   // Dismiss the `finished` files, in which every row is now in the cluster or superseded by a newer write.
   try {
-    for (const file of await originalsOf(fleet, region, finished)) await dismissFile(file);
+    for (const file of await matchingAgentFiles(fleet, region, finished)) await dismissFile(file);
   } catch (thrown) {
     // The replay itself has succeeded. A user who has only the `write` permission cannot dismiss files.
     note(
@@ -137,11 +137,11 @@ async function replay(
 }
 
 async function dismiss(flags: RegionFlags): Promise<void> {
-  const fleet = await fleetOf(flags);
+  const fleet = await loadFleet(flags);
   const files = await selectedFiles(fleet, flags);
-  const event = new ReportedEvent(fleet, flags.region, "dismiss", counted(files.length, "salvage file"));
+  const event = new CommandAuditEvent(fleet, flags.region, "dismiss", counted(files.length, "salvage file"));
   if (files.length > 0) await event.begin("Run the command again to dismiss the remaining files.");
-  await event.around(async () => {
+  await event.runAndRecordOutcome(async () => {
     for (const file of files) await dismissFile(file);
   });
   const dismissed = files.map(({ agent, path, bytes }) => ({ agent: agent.name, path, bytes }));

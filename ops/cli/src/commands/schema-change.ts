@@ -10,11 +10,11 @@ import { clusterFlag } from "@patina/health";
 import { agentsOf, entryAgentOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
 import { pc } from "../colours.js";
-import { confirmPlan, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print } from "../output.js";
 import { clusterOf } from "./cluster-option.js";
-import { type CommonOptions, fleetOf } from "./options.js";
-import { adoptions, type Applied, bestConnected, waitForAll } from "./schema-rollout.js";
+import { type CommonOptions, loadFleet } from "./options.js";
+import { fetchSchemaVersions, type Applied, bestConnected, waitForSchemaVersion } from "./schema-rollout.js";
 
 export interface SchemaFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly types?: boolean;
@@ -33,7 +33,7 @@ const APPLY_TIMEOUT_MS = 180_000;
 
 export async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
   if (options.dryRun === true) return plan(files, options);
-  const { name, agents } = targetOf(await fleetOf(options), options);
+  const { name, agents } = targetOf(await loadFleet(options), options);
   const answer = await send(await bestConnected(agents, name), {}, files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
@@ -41,14 +41,18 @@ export async function apply(files: readonly string[], options: SchemaFlags): Pro
   const tunnelledAgents = agents.filter(({ through }) => through !== undefined);
   if (tunnelledAgents.length > 0)
     note(`This host reaches only one agent of ${name}. The others get the schema from that one.`);
-  const adopted = await waitForAll(tunnelledAgents.length > 0 ? tunnelledAgents : agents, answer, waitMs(options));
+  const adopted = await waitForSchemaVersion(
+    tunnelledAgents.length > 0 ? tunnelledAgents : agents,
+    answer,
+    waitMs(options),
+  );
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("applied")} version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents of ${name}\n`;
   });
 }
 
 export async function plan(files: readonly string[], options: SchemaFlags): Promise<void> {
-  const { name, agents } = targetOf(await fleetOf(options), options);
+  const { name, agents } = targetOf(await loadFleet(options), options);
   const answer = await send(await findAgent(agents, name), { plan: true }, files, options);
   print(options.output, answer, () => planText(answer));
 }
@@ -97,14 +101,14 @@ function planText({ plan: { adds, removes }, applied, version }: Applied): strin
 }
 
 export async function drop(names: readonly string[], options: SchemaFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const { name, agents } = targetOf(fleet, options);
   await assertHiddenEverywhere(fleet, name, agents);
   const client = await findAgent(agents, name);
   const steps = names.map((it) => `erase the data of ${it} at every agent of ${name}`);
-  if (!(await confirmPlan(options, steps))) return;
+  if (!(await confirmOrReportDryRun(options, steps))) return;
   const answer = await client.call(API.dropHidden, { body: names });
-  const adopted = await waitForAll(agents, answer, waitMs(options));
+  const adopted = await waitForSchemaVersion(agents, answer, waitMs(options));
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("dropped")} ${names.join(", ")} as version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents\n`;
   });
@@ -112,7 +116,7 @@ export async function drop(names: readonly string[], options: SchemaFlags): Prom
 
 /** Throws unless all agents report the same version. An agent that still shows a column would keep writing to it. */
 async function assertHiddenEverywhere(fleet: Fleet, cluster: string, agents: readonly FleetAgent[]): Promise<void> {
-  const versions = new Set((await adoptions(agents)).map(({ version }) => version));
+  const versions = new Set((await fetchSchemaVersions(agents)).map(({ version }) => version));
   const isAnyUnreachable = versions.has(undefined);
   if (versions.size <= 1 && !isAnyUnreachable) return;
   // Through a tunnel, an agent that does not respond may merely be out of reach, which needs a different remedy.

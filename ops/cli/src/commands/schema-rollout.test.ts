@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { FleetAgent } from "@patina/operator";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { waitForAll } from "./schema-rollout.js";
+import { waitForSchemaVersion } from "./schema-rollout.js";
 
 async function agentAtVersion(name: string, version: number): Promise<FleetAgent> {
   const body = JSON.stringify({ sql: "", hash: `hash-${version}`, history: [{ version }] });
@@ -22,8 +22,8 @@ test("a wait that times out does not fail, and names the agents that are behind"
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());
 
-  await waitForAll([current], applied, 0);
+  await waitForSchemaVersion([current], applied, 0);
   expect(stderr).not.toHaveBeenCalled();
-  expect(await waitForAll([current, behind], applied, 0)).toMatchObject([{ agent: "iad-1" }]);
+  expect(await waitForSchemaVersion([current, behind], applied, 0)).toMatchObject([{ agent: "iad-1" }]);
   expect(stderr).toHaveBeenCalledWith(expect.stringContaining("waiting for iad-2 to confirm schema version 2"));
 });

@@ -42,14 +42,14 @@ export async function bestConnected(agents: readonly FleetAgent[], name: string)
  * Waits until every agent has the version, and prints a note if the wait times out. Throws `schema-conflict` if another
  * schema has taken that number.
  */
-export async function waitForAll(
+export async function waitForSchemaVersion(
   agents: readonly FleetAgent[],
   { version, hash }: Pick<Applied, "version" | "hash">,
   timeoutMs: number,
 ): Promise<Adoption[]> {
   let adopted: Adoption[] = [];
   await waitUntil(async () => {
-    adopted = (await adoptions(agents)).filter((it) => (it.version ?? 0) >= version);
+    adopted = (await fetchSchemaVersions(agents)).filter((it) => (it.version ?? 0) >= version);
     const other = adopted.find((it) => it.version === version && it.hash !== hash);
     if (other === undefined) return adopted.length === agents.length;
     throw new AppError(
@@ -70,7 +70,7 @@ export async function waitForAll(
   return adopted;
 }
 
-export async function adoptions(agents: readonly FleetAgent[]): Promise<Adoption[]> {
+export async function fetchSchemaVersions(agents: readonly FleetAgent[]): Promise<Adoption[]> {
   return Promise.all(
     agents.map(async ({ name: agent, api }) => {
       const document = await new PatinaClient(api).call(API.getSchema).catch(() => undefined);

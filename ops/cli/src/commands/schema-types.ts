@@ -8,7 +8,7 @@ import { findRegionAgent } from "@patina/operator";
 import { type Column, parseSchema } from "@patina/database";
 import type { Command } from "commander";
 import { printText } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, loadFleet, withCommon } from "./options.js";
 
 /** The TypeScript type for each SQLite column affinity. */
 const TYPES: Readonly<Record<string, string>> = {
@@ -32,7 +32,7 @@ export function addSchemaTypes(schema: Command): void {
   withCommon(schema.command("types", { hidden: true }).description("print the tables as a TypeScript type"))
     .requiredOption("--region <region>", "the region whose tables to print")
     .action(async (options: CommonOptions & { readonly region: string }) => {
-      await printTypes(await findRegionAgent(await fleetOf(options), options.region));
+      await printTypes(await findRegionAgent(await loadFleet(options), options.region));
     });
 }
 

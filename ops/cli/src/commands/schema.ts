@@ -6,13 +6,13 @@
 import { API } from "@patina/contract";
 import { findAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
-import { destructive } from "../operations/destructive.js";
-import { recorded } from "../operations/operation.js";
+import { withDestructiveOptions } from "../operations/destructive.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { print, printText, renderTable } from "../output.js";
 import { withCluster } from "./cluster-option.js";
-import { fleetToRead } from "./options.js";
+import { loadFleetForReading } from "./options.js";
 import { apply, drop, plan, type SchemaFlags, targetOf } from "./schema-change.js";
-import { adoptions } from "./schema-rollout.js";
+import { fetchSchemaVersions } from "./schema-rollout.js";
 import { addSchemaTypes, printTypes } from "./schema-types.js";
 
 export function addSchema(program: Command): void {
@@ -27,7 +27,7 @@ export function addSchema(program: Command): void {
   )
     .option("--ignore <names>", "tables and table.columns to hide, separated by commas", joined)
     .action(plan);
-  recorded(
+  withAuditLogging(
     withCluster(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>")),
   )
     .option("--dry-run", "show what the files would change, and change nothing")
@@ -38,7 +38,7 @@ export function addSchema(program: Command): void {
     )
     .option("--wait <seconds>", "how long to wait until all agents have the schema", "30")
     .action(apply);
-  destructive(
+  withDestructiveOptions(
     withCluster(
       schema.command("drop").description("delete the data of hidden tables and columns").argument("<names...>"),
     ),
@@ -52,11 +52,11 @@ function joined(names: string, before: string | undefined): string {
 }
 
 async function show(options: SchemaFlags): Promise<void> {
-  const { name, agents } = targetOf(await fleetToRead(options), options);
+  const { name, agents } = targetOf(await loadFleetForReading(options), options);
   if (options.types === true) return printTypes(await findAgent(agents, name));
   const document = await (await findAgent(agents, name)).call(API.getSchema);
   if (options.sql === true) return printText(`${document.sql.trim()}\n`);
-  const adopted = await adoptions(agents);
+  const adopted = await fetchSchemaVersions(agents);
   print(options.output, { cluster: name, ...document, agents: adopted }, () => {
     const rows = adopted.map(({ agent, version, hash }) => [agent, version, hash?.slice(0, 16)]);
     return `${renderTable(["agent", "version", "schema"], rows)}\n${document.sql.trim()}\n`;

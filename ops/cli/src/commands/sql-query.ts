@@ -20,7 +20,7 @@ import {
 import { note, print, renderTable } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
-import { type CommonOptions, fleetToRead } from "./options.js";
+import { type CommonOptions, loadFleetForReading } from "./options.js";
 
 interface QueryFlags extends CommonOptions {
   readonly region?: string;
@@ -45,7 +45,7 @@ interface Target {
 
 export async function query(given: string | undefined, options: QueryFlags): Promise<void> {
   const sql = await sqlOf(given);
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const targets = await selectTargets(fleet, options);
   const parameters = parametersOf(sql, options.param);
   const ask = async ({ name, connect, isForwarded }: Target): Promise<Omit<RegionRows, "region">> => {

@@ -6,11 +6,11 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { agentsOf, findAgent, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
-import { recorded } from "../operations/operation.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { counted, print, seconds } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
-import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { collect, type CommonOptions, loadFleet, withCommon } from "./options.js";
 import { query } from "./sql-query.js";
 
 interface ExecFlags extends CommonOptions {
@@ -34,7 +34,7 @@ export function addSql(program: Command): void {
     .option("--global", "query the global tier")
     .option("-p, --param <value>", "the value for a ? placeholder (repeatable)", collect)
     .action(query);
-  recorded(
+  withAuditLogging(
     withCommon(
       program.command("exec").description("run an INSERT, UPDATE or DELETE in a region").argument("[sql]", SQL_HELP),
     ),
@@ -50,7 +50,7 @@ export function addSql(program: Command): void {
 
 async function exec(given: string | undefined, options: ExecFlags): Promise<void> {
   const sql = await sqlOf(given);
-  const client = await writerOf(options);
+  const client = await findAgentForWrite(options);
   const result = await client.transact([[sql, await parametersOf(sql, options.param)(client)]]);
   const [first] = result.results;
   print(options.output, result, () => {
@@ -64,8 +64,8 @@ async function exec(given: string | undefined, options: ExecFlags): Promise<void
  * Chooses the agent for a write. The choice matters because a row that a worker owns can be written only through that
  * worker's agent.
  */
-export async function writerOf({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
-  const agents = agentsOf(await fleetOf(options), region);
+export async function findAgentForWrite({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
+  const agents = agentsOf(await loadFleet(options), region);
   if (worker === undefined) {
     // Try the agent that --addr names first.
     const isNamed = ({ api }: FleetAgent): number => Number(api === options.addr?.replace(/\/$/, ""));

@@ -28,7 +28,7 @@ export interface AgentState {
   readonly refusal?: string | undefined;
 }
 
-export async function readinessOf(fleetAgent: FleetAgent): Promise<AgentState> {
+export async function probeAgentState(fleetAgent: FleetAgent): Promise<AgentState> {
   const { name, api } = fleetAgent;
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   // `/readyz` needs no credential, so this second request tests the credential.

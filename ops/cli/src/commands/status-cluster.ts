@@ -117,7 +117,8 @@ async function describeExpectedAgents(
   // `hostIndex` lists a region's hosts, including removed hosts. The list can be long, so it is fetched only if a probe
   // has found a problem.
   const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
-  const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
+  const hostIndex =
+    isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.fetchFrom(up);
   return probed
     .filter(({ fleetAgent, readiness }) => readiness !== undefined || !hostIndex.isRemoved(fleetAgent.api))
     .map((state) => agentFacts(cluster, state, hostIndex));

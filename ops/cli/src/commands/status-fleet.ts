@@ -14,7 +14,7 @@ import {
   GLOBAL_CLUSTER,
   mapLimited,
 } from "@patina/operator";
-import { readinessOf } from "./status-agents.js";
+import { probeAgentState } from "./status-agents.js";
 import { fleetAppHealth, regionAppHealth } from "./status-apps.js";
 import { type ClusterStatus, gatherClusterStatus } from "./status-cluster.js";
 import { gatherStatusIndirectly } from "./status-indirect.js";
@@ -36,7 +36,7 @@ export async function gatherFleetStatus(
   const entryAgents = entryAgentsOf(fleet);
   const indirectReports = entryAgents.length === 0 ? undefined : fetchIndirectReports(entryAgents);
   const inspect = async (cluster: string, agents: readonly FleetAgent[]): Promise<ClusterStatus> => {
-    const states = await mapLimited(agents, readinessOf);
+    const states = await mapLimited(agents, probeAgentState);
     if (indirectReports === undefined) return gatherClusterStatus(fleet, cluster, states);
     return gatherStatusIndirectly(fleet, cluster, states, indirectReports);
   };

@@ -85,7 +85,7 @@ async function describeUnheardMembers(
 ): Promise<NonNullable<Facts["unheard"]>> {
   if (unheard.length === 0) return [];
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
-  const hostIndex = await WorkerHostIndex.at([respondingAgent]);
+  const hostIndex = await WorkerHostIndex.fetchFrom([respondingAgent]);
   return unheard.map(({ nodeId, worker }) => {
     const name = worker ?? nodeId.slice(0, 8);
     const removal = hostIndex.removalCommand(nodeId, cluster) ?? `patina workers remove ${shellWord(name)} ${where}`;

@@ -13,16 +13,16 @@ import {
   nextStepOf,
   SEVERITIES,
   type Severity,
-  withEffects,
+  flattenFindings,
 } from "@patina/health";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
 import type { ClusterFigures } from "./status-cluster.js";
 import { gatherFleetStatus } from "./status-fleet.js";
 import { uncheckedRegionsText } from "./status-footnote.js";
-import { allOnSameFleet } from "./suggestions.js";
+import { addFleetFlagInText } from "./suggestions.js";
 
 interface StatusFlags extends CommonOptions {
   readonly failOn: Severity;
@@ -43,11 +43,11 @@ export function addStatus(program: Command): void {
 }
 
 async function status(options: StatusFlags): Promise<void> {
-  const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await fleetToRead(options));
+  const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await loadFleetForReading(options));
   const rootCauses = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
-  // Each root cause contains the findings for its effects, and `withEffects` flattens them into one list. The text
+  // Each root cause contains the findings for its effects, and `flattenFindings` flattens them into one list. The text
   // output shows only root causes. The exit status, and `problems` and `warnings` in the JSON, also cover the effects.
-  const causesAndEffects = withEffects(rootCauses);
+  const causesAndEffects = flattenFindings(rootCauses);
   const clusters = statuses.map(({ figures }) => clusterJson(figures, rootCauses, causesAndEffects));
   print(options.output, clusters, () => {
     const appFindings = rootCauses.filter(({ subject }) => subject === APPS);
@@ -78,7 +78,7 @@ function findingText(finding: Finding, options: CommonOptions): string {
   const { severity, text, impact, runbook } = finding;
   const step = nextStepOf(finding);
   const lines = [text, `${impact}.`, ...(step === undefined ? [] : [`${step}.`]), pc.dim(`See ${runbook}`)];
-  return `${LABELS[severity]}  ${allOnSameFleet(lines.join(`\n${INDENT}`), options)}\n`;
+  return `${LABELS[severity]}  ${addFleetFlagInText(lines.join(`\n${INDENT}`), options)}\n`;
 }
 
 /** Renders one row per cluster, except for the global tier of a standalone fleet, which has no routers. */

@@ -1,7 +1,7 @@
 /** Suggested commands reach the same fleet, and survive the shell. */
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { onSameFleet, sqlWord } from "./suggestions.js";
+import { addFleetFlag, shellQuoteSql } from "./suggestions.js";
 
 test.each([
   ["patina status", {}, "patina status --fleet 'my fleet'"],
@@ -10,12 +10,12 @@ test.each([
   ["patina apps explain 'a -- b'", {}, "patina apps explain 'a -- b' --fleet 'my fleet'"],
   ["patina fleet renew", {}, "patina fleet renew"],
 ])("%s with %j", (command, env, wanted) => {
-  expect(onSameFleet(command, { fleet: "my fleet" }, env)).toBe(wanted);
+  expect(addFleetFlag(command, { fleet: "my fleet" }, env)).toBe(wanted);
 });
 
 test.each(["app = 'web'", "app = '$(echo x)'", "app = '`echo x`'", `app = 'a"b\\'`])(
   "a shell leaves %s alone",
   (sql) => {
-    expect(execFileSync("sh", ["-c", `printf %s ${sqlWord(sql)}`], { encoding: "utf8" })).toBe(sql);
+    expect(execFileSync("sh", ["-c", `printf %s ${shellQuoteSql(sql)}`], { encoding: "utf8" })).toBe(sql);
   },
 );

@@ -22,7 +22,7 @@ export type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
  * Adds `--fleet` or `--addr` if the user typed it. A value from the environment is not added, because the next command
  * inherits it.
  */
-export function onSameFleet(command: string, { fleet, addr }: FleetFlags, env = process.env): string {
+export function addFleetFlag(command: string, { fleet, addr }: FleetFlags, env = process.env): string {
   const { flag, value, inherited } =
     fleet === undefined
       ? { flag: "--addr", value: addr, inherited: env["PATINA_ADDR"] }
@@ -32,10 +32,10 @@ export function onSameFleet(command: string, { fleet, addr }: FleetFlags, env = 
   return command.replace(END_OF_FLAGS, () => ` ${flag} ${shellWord(value)}`);
 }
 
-/** Applies `onSameFleet` to every command that appears between backticks in the text. */
-export function allOnSameFleet(text: string, flags: FleetFlags): string {
+/** Applies `addFleetFlag` to every command that appears between backticks in the text. */
+export function addFleetFlagInText(text: string, flags: FleetFlags): string {
   return text.replace(/`(patina [^`]+)`/g, (_, line: string) => {
-    const commands = line.split(/ && (?=patina )/).map((command) => onSameFleet(command, flags));
+    const commands = line.split(/ && (?=patina )/).map((command) => addFleetFlag(command, flags));
     return `\`${commands.join(" && ")}\``;
   });
 }
@@ -44,6 +44,6 @@ export function allOnSameFleet(text: string, flags: FleetFlags): string {
  * Quotes SQL for a shell. Double quotes keep `app = 'web'` readable, so they are used unless the shell would interpret
  * a character inside them.
  */
-export function sqlWord(sql: string): string {
+export function shellQuoteSql(sql: string): string {
   return /["$`\\!]/.test(sql) ? shellWord(sql) : `"${sql}"`;
 }

@@ -11,7 +11,7 @@ import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, mapLim
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { counted, print } from "../output.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
 
 const TIMEOUT_MS = 5000;
 const BASIC_PATHS = ["/readyz", "/metrics"];
@@ -33,7 +33,7 @@ export function addSupport(program: Command): void {
 }
 
 async function support(options: CommonOptions & { readonly region?: string; readonly out: string }): Promise<void> {
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   const targets = [...regions, GLOBAL_CLUSTER].flatMap((cluster) => {
     const details = [...DETAIL_PATHS, ...(cluster === GLOBAL_CLUSTER ? ROUTER_PATHS : WORKER_PATHS)];

@@ -7,9 +7,9 @@ import { type Answer, API } from "@patina/contract";
 import { routersOf } from "@patina/operator";
 import { type Command, Argument } from "commander";
 import { askEach } from "./ask-each.js";
-import { recorded } from "../operations/operation.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "./options.js";
 
 type Switches = Answer<typeof API.getSwitches>;
 
@@ -18,7 +18,7 @@ type State = "off" | "on" | "list";
 type Kind = keyof typeof KINDS;
 
 export function addSwitch(program: Command): void {
-  const command: Command = recorded(withCommon(program.command("switch")))
+  const command: Command = withAuditLogging(withCommon(program.command("switch")))
     .description("switch a router feature or data source off or on; without arguments, show what is off")
     .addArgument(new Argument("[state]", "the new state, or `list` to show what is off").choices(["off", "on", "list"]))
     .addArgument(new Argument("[kind]", "what to switch").choices(Object.keys(KINDS)))
@@ -36,13 +36,13 @@ export function addSwitch(program: Command): void {
 const SET_TIMEOUT_MS = 120_000;
 
 async function list(options: CommonOptions): Promise<void> {
-  const { global: routers } = await fleetToRead(options);
+  const { global: routers } = await loadFleetForReading(options);
   if (routers.length === 0) note("Only routers have switches, and this fleet has no known routers.");
   show(options, await askEach(routers, (client) => client.call(API.getSwitches)));
 }
 
 async function setSwitch(state: "on" | "off", kind: Kind, name: string, options: CommonOptions): Promise<void> {
-  const answers = await askEach(routersOf(await fleetOf(options)), async (client) => {
+  const answers = await askEach(routersOf(await loadFleet(options)), async (client) => {
     // Each list holds the names that are switched off, and a request replaces all the lists.
     const current = await client.call(API.getSwitches);
     const others = current[KINDS[kind]].filter((each) => each !== name);

@@ -14,10 +14,10 @@ import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isUnreachable }
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import { askJournals } from "./ask-journals.js";
+import { queryHistoryWithFallback } from "./ask-journals.js";
 import { limitUpTo, outcomeText, withoutMilliseconds } from "./events.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
-import { TIME_HELP, timeParameter } from "./typed-times.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
+import { TIME_HELP, parseTimeForApi } from "./typed-times.js";
 
 interface Flags extends CommonOptions {
   readonly region?: string;
@@ -29,7 +29,7 @@ const KINDS = { operation: "operations", region: "regions' outages", worker: "wo
 
 export function addTimeline(program: Command): void {
   withCommon(program.command("timeline").description("show recent operations, outages and app changes in one list"))
-    .option("--since <time>", `show entries since ${TIME_HELP}`, timeParameter, "1h")
+    .option("--since <time>", `show entries since ${TIME_HELP}`, parseTimeForApi, "1h")
     .option("--region <region>", "query only this region, bypassing the routers")
     .option(
       "--limit <count>",
@@ -41,7 +41,7 @@ export function addTimeline(program: Command): void {
 }
 
 async function timeline(flags: Flags): Promise<void> {
-  const fleet = await fleetToRead(flags);
+  const fleet = await loadFleetForReading(flags);
   const found = await (flags.region === undefined
     ? fleetTimeline(fleet, flags)
     : clusterTimeline(fleet, flags.region, flags));
@@ -66,7 +66,7 @@ async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const isComplete = ({ gaps }: Timeline): boolean => gaps.length === 0;
   let routerFailure: Partial<Timeline>;
   try {
-    return mergeTimelines([await askJournals(fleet, ask, isComplete)], flags.limit);
+    return mergeTimelines([await queryHistoryWithFallback(fleet, ask, isComplete)], flags.limit);
   } catch (thrown) {
     routerFailure = unreachableTimeline(fleet, GLOBAL_CLUSTER, thrown);
   }

@@ -13,12 +13,12 @@ import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
-import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
-import { recorded } from "../operations/operation.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
 import { tokenPlan } from "./issued-tokens.js";
-import { fleetOf } from "./options.js";
+import { loadFleet } from "./options.js";
 import { revokeAtEach, revokedText } from "./revoking.js";
 import { extendToken } from "./token-extend.js";
 
@@ -33,7 +33,7 @@ interface CreateOptions extends ClusterOptions {
 
 export function addToken(program: Command): void {
   const token = program.command("token").description("create, list and extend tokens for the HTTP API");
-  recorded(withCluster(token.command("create").description("create a token, and print it once")))
+  withAuditLogging(withCluster(token.command("create").description("create a token, and print it once")))
     .addOption(
       new Option("--right <right>", "the permission that the token grants").choices(LEVELS).makeOptionMandatory(),
     )
@@ -42,7 +42,7 @@ export function addToken(program: Command): void {
     .option("--name <name>", "the holder's name, which appears in token lists and logs", "")
     .action(create);
   withCluster(token.command("list").description("list the tokens and join tokens of a cluster")).action(list);
-  recorded(
+  withAuditLogging(
     withCluster(
       token
         .command("extend")
@@ -52,7 +52,7 @@ export function addToken(program: Command): void {
     .argument("<id>", "the token's id, or the token itself")
     .option("--expires <time>", "how long the token is valid from now, such as 90d or 365d", "90d")
     .action(extend);
-  destructive(withCluster(token.command("revoke", { hidden: true })))
+  withDestructiveOptions(withCluster(token.command("revoke", { hidden: true })))
     .description("revoke a token, and the tokens that were created with it")
     .argument("<id>", "the token's id, or the token itself")
     .option(
@@ -77,7 +77,7 @@ async function create(options: CreateOptions): Promise<void> {
   const { right, name, output } = options;
   const apps = options.apps?.split(",").map((pattern) => pattern.trim());
   const body = { right, name, ...(apps && { apps }), expires_in_seconds: secondsIn(options.expires) };
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const client = await agentOf(fleet, options);
   const operatorKeys = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
   const made = await (operatorKeys === undefined
@@ -107,7 +107,7 @@ async function createSigned(
 }
 
 async function list(options: ClusterOptions): Promise<void> {
-  const client = await agentOf(await fleetOf(options), options);
+  const client = await agentOf(await loadFleet(options), options);
   const { tokens: apiTokens, join_tokens: joins = [] } = await client.call(API.listTokens);
   // Join tokens let new hosts join the cluster. A token without a name is shown by the networks that may use it.
   const tokens = [...apiTokens, ...joins];
@@ -124,7 +124,7 @@ async function list(options: ClusterOptions): Promise<void> {
 async function extend(idOrToken: string, options: ClusterOptions & { readonly expires: string }): Promise<void> {
   const id = idInToken(idOrToken) ?? idInJoinToken(idOrToken) ?? idOrToken;
   const seconds = secondsIn(options.expires);
-  const extended = await extendToken(await fleetOf(options), clusterOf(options), id, seconds);
+  const extended = await extendToken(await loadFleet(options), clusterOf(options), id, seconds);
   print(options.output, extended, () => `${id} is valid until ${extended.expires}\n`);
 }
 
@@ -135,15 +135,15 @@ export async function revokeToken(
   const id = idInToken(idOrToken) ?? idInJoinToken(idOrToken) ?? idOrToken;
   const cluster = clusterOf(options);
   const request = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const agents = agentsOfCluster(fleet, cluster);
-  if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, options)))) return;
+  if (!(await confirmOrReportDryRun(options, await tokenPlan(fleet, cluster, id, options)))) return;
   const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, request));
   print(options.output, answer, () => revokedText(id, answer));
 }
 
 async function callers(options: ClusterOptions): Promise<void> {
-  const agents = agentsOfCluster(await fleetOf(options), clusterOf(options));
+  const agents = agentsOfCluster(await loadFleet(options), clusterOf(options));
   const answers = await askEach(agents, async (client) => client.call(API.listCallers));
   print(options.output, answers, () => {
     const rows = answers.flatMap(({ agent, callers: found }) =>

@@ -13,12 +13,12 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
 import { API } from "@patina/contract";
-import { digestsOf, findRegionAgent, findRouter, isEqual, waitUntilConsistent } from "@patina/operator";
+import { digestsOf, findRegionAgent, findRouter, doAllDigestsMatch, waitUntilConsistent } from "@patina/operator";
 import { restoreCluster } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { operatorClaimant } from "../contexts/claimant.js";
+import { storeOwnershipEvidence } from "../contexts/claimant.js";
 import { DEFAULT_SHAPE } from "../dev/layout.js";
 import { LocalFleet } from "../dev/local-fleet.js";
 import { printText, seconds } from "../output.js";
@@ -102,7 +102,7 @@ class Tour {
         mode: "restore",
         reason: "restore",
         // Proves to the backup store that the checkpoints belong to this fleet.
-        claimant: operatorClaimant(topology, REGION),
+        claimant: storeOwnershipEvidence(topology, REGION),
         onProgress: () => undefined,
         say: () => undefined,
       });
@@ -164,10 +164,10 @@ class Tour {
     });
     await this.#timedStep(`start ${name} again and wait until it has caught up`, async () => {
       fleet.supervisor.start(name);
-      await fleet.supervisor.ready();
+      await fleet.supervisor.waitUntilAllReady();
       const { fleet: topology } = fleet.layout;
       await until("the region is equal", async () =>
-        isEqual(await digestsOf(REGION, must(topology.regions[REGION], REGION))),
+        doAllDigestsMatch(await digestsOf(REGION, must(topology.regions[REGION], REGION))),
       );
     });
   }
@@ -199,7 +199,7 @@ class Tour {
   /** Waits until all agents of the region have the same digest, and returns it. */
   async #agreedDigest(fleet: LocalFleet): Promise<string> {
     const agents = must(fleet.layout.fleet.regions[REGION], REGION);
-    await until("the region's digests are equal", async () => isEqual(await digestsOf(REGION, agents)));
+    await until("the region's digests are equal", async () => doAllDigestsMatch(await digestsOf(REGION, agents)));
     const [first] = await digestsOf(REGION, agents);
     return must(first?.digest, "a digest");
   }

@@ -1,7 +1,7 @@
 /** Texts that other programs print, and times that could be misread. */
 import { expect, test } from "vitest";
 import { rewritePrintedTime } from "./printed-time.js";
-import { checkpointArgument, timeArgument } from "./typed-times.js";
+import { checkpointArgument, parseTimeToMs } from "./typed-times.js";
 
 test.each([
   "Tue Dec 29 14:44:13 UTC 2026",
@@ -29,14 +29,14 @@ test.each([
   "2026/12/29 15:44:13 GMT +0100",
   "Tue Dec 29 2026 15:44:13 GMT+0100 (Central European Standard Time)",
 ])("%s is read", (text) => {
-  expect(timeArgument(text)).toBe(Date.parse("2026-12-29T14:44:13Z"));
+  expect(parseTimeToMs(text)).toBe(Date.parse("2026-12-29T14:44:13Z"));
   expect(checkpointArgument(text)).toBe("2026-12-29T14:44:13.000Z");
 });
 
 test.each(["Dec 29, 2026, 2:44:13 PM", "29 December 2026", "2026/12/29", "2026/1/5 7:05", "Sept 2026"])(
   "%s is in this computer's zone",
   (text) => {
-    expect(timeArgument(text)).toBe(Date.parse(text));
+    expect(parseTimeToMs(text)).toBe(Date.parse(text));
   },
 );
 
@@ -56,7 +56,7 @@ test.each([
   "2026-12-29 19:33-19:40",
   "29 junk 2026 19:33",
 ])("%s is refused", (text) => {
-  expect(() => timeArgument(text)).toThrow(/(It must be|Write) a time such as/);
+  expect(() => parseTimeToMs(text)).toThrow(/(It must be|Write) a time such as/);
 });
 
 test.each([

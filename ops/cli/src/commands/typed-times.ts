@@ -18,7 +18,7 @@ const CLOCK_TIME = /^\d\d?:/;
 const IN_UTC = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 /** Parses a time into Unix milliseconds. */
-export function timeArgument(text: string): number {
+export function parseTimeToMs(text: string): number {
   const time = parseAndEcho(text);
   if (time === undefined) throw new InvalidArgumentError(`It must be a time such as ${TIME_FORMS}.`);
   return time.atMs;
@@ -52,7 +52,7 @@ function rejectLaterToday(text: string): void {
  * Parses a time for a request to an agent. An age stays relative, so that the agent's clock applies. Unrecognised text
  * is passed on for the agent to validate.
  */
-export function timeParameter(text: string): string {
+export function parseTimeForApi(text: string): string {
   const time = parseAndEcho(text);
   if (time === undefined) return text;
   return time.ageMs === undefined ? new Date(time.atMs).toISOString() : `${time.ageMs}ms`;

@@ -15,7 +15,7 @@ import { Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { note } from "../output.js";
-import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
 
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;
@@ -33,7 +33,7 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
   const port = Number(options.port);
   if (!/^\d+$/.test(options.port) || port > 65_535)
     throw new AppError("bad-request", `--port ${options.port}: not a number from 0 to 65535`);
-  const fleet = await fleetToRead(options);
+  const fleet = await loadFleetForReading(options);
   let agent = await findFleetAgent(fleet);
   // These requests report a missing permission or a disabled dashboard in the terminal, before the user opens a
   // browser.

@@ -15,7 +15,7 @@ import {
   type Differences,
   digestsOf,
   type FleetAgent,
-  isEqual,
+  doAllDigestsMatch,
   persistentDifferences,
 } from "@patina/operator";
 import { pc } from "../colours.js";
@@ -62,7 +62,8 @@ export async function checkReplicas(
   const differences = await findDifferences(responding, digests, options.within * 1000);
 
   // A host that an operator has removed is not expected to respond, and is left out of the result.
-  const hostIndex = responding.length === agents.length ? new WorkerHostIndex() : await WorkerHostIndex.at(responding);
+  const hostIndex =
+    responding.length === agents.length ? new WorkerHostIndex() : await WorkerHostIndex.fetchFrom(responding);
   const isExpected = agents.map((it) => responding.includes(it) || !hostIndex.isRemoved(it.api));
   const onlyExpected = <T>(perAgent: readonly T[]): T[] => perAgent.filter((_, i) => isExpected[i]);
   const haveAllResponded = responding.length === onlyExpected(agents).length;
@@ -77,7 +78,7 @@ async function findDifferences(
   withinMs: number,
 ): Promise<Differences | undefined> {
   const received = digests.filter(({ digest }) => digest !== undefined);
-  if (received.length === 0 || isEqual(received)) return undefined;
+  if (received.length === 0 || doAllDigestsMatch(received)) return undefined;
   const differences = await persistentDifferences(responding, withinMs);
   return differences.buckets.length === 0 ? undefined : differences;
 }

@@ -7,7 +7,7 @@ import { printable } from "@patina/base";
 import { agentsDifferingFromMajority, type IndexCheck, isIndexCorrect } from "@patina/operator";
 import { pc } from "../colours.js";
 import { renderTable } from "../output.js";
-import { ghostRemedies } from "./ghosts.js";
+import { staleIndexHints } from "./ghosts.js";
 import type { ClusterCheck, VerifyFlags } from "./verify-replicas.js";
 
 /** The maximum number of differing buckets in text output. JSON output has all of them. */
@@ -87,5 +87,5 @@ export function indexText(index: IndexCheck, flags: VerifyFlags): string {
   if (isIndexCorrect(index)) return `index: ${apps} apps, ${pc.green("exactly what the regions have")}\n`;
   const counts = pc.red(`${ghosts.length} ghosts, ${missing.length} missing`);
   const examples = [...ghosts, ...missing].slice(0, 10).map(printable).join(" ");
-  return `index: ${counts}: ${examples}\n${ghostRemedies(index, flags).join("")}`;
+  return `index: ${counts}: ${examples}\n${staleIndexHints(index, flags).join("")}`;
 }

@@ -24,7 +24,7 @@ import {
 import type { Command } from "commander";
 import { note, print } from "../output.js";
 import { movesText } from "./moves-text.js";
-import { fleetOf, secondsIn, withCommon } from "./options.js";
+import { loadFleet, parseSecondsOption, withCommon } from "./options.js";
 import { globalOption } from "./region-option.js";
 import { checkReplicas, type ClusterCheck, type VerifyFlags } from "./verify-replicas.js";
 import { indexText, replicaDetails, replicaTable } from "./verify-text.js";
@@ -46,7 +46,7 @@ export function addVerify(program: Command): void {
     .option(
       "--within <seconds>",
       "how long replication may take before a difference counts as an error",
-      secondsIn,
+      parseSecondsOption,
       SETTLE_S,
     )
     .option(
@@ -58,7 +58,7 @@ export function addVerify(program: Command): void {
 }
 
 async function verify(options: VerifyFlags): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const clusters: ClusterCheck[] = [];
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   for (const region of regions) clusters.push(await checkReplicas(region, agentsOfCluster(fleet, region), options));

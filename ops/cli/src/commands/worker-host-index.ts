@@ -40,11 +40,11 @@ export class WorkerHostIndex {
   }
 
   /** Loads the index from the first agent that responds. It is empty if none responds, or if the agent is a router. */
-  static async at(agents: readonly Pick<FleetAgent, "api">[]): Promise<WorkerHostIndex> {
+  static async fetchFrom(agents: readonly Pick<FleetAgent, "api">[]): Promise<WorkerHostIndex> {
     for (const { api } of agents) {
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
       try {
-        const answer = await client.callIfThere(API.listWorkers, { query: { details: true } });
+        const answer = await client.callIfRouteExists(API.listWorkers, { query: { details: true } });
         return new WorkerHostIndex(answer?.workers, answer?.details);
       } catch {
         // The command reports this agent elsewhere.

@@ -9,15 +9,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findFleetAgent, isUnreachable, learnApi, useCaller } from "@patina/operator";
+import { findFleetAgent, isUnreachable, rememberClusterOfUrl, useCaller } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { localAgent } from "../contexts/local-agent.js";
 import { isOnTerminal } from "../operations/destructive.js";
 import { print } from "../output.js";
-import { type EffectFlags, effectOf, printEffect, warnOfLosses } from "./drain-effect.js";
-import { drainWith, type WaitFlags } from "./draining.js";
+import { type EffectFlags, predictDrainEffect, printEffect, warnOfLosses } from "./drain-effect.js";
+import { drainAndWaitIfAsked, type WaitFlags } from "./draining.js";
 import { findWorker } from "./find-worker.js";
-import { type CommonOptions, fleetOf } from "./options.js";
+import { type CommonOptions, loadFleet } from "./options.js";
 
 interface Flags extends CommonOptions {
   readonly region?: string;
@@ -38,13 +38,16 @@ const RETRY_AFTER_MS = 500;
 export async function drain(name: string | undefined, options: DrainFlags): Promise<void> {
   const worker = nameOrSelf(name, options);
   if (worker === undefined) return drainSelf(options);
-  const fleet = await fleetOf(options);
+  const fleet = await loadFleet(options);
   const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
   // Without routers, a worker can still check the apps that have other machines in its region.
-  const effect = await effectOf(async () => findFleetAgent(fleet).catch(() => client), apps, { region, worker });
+  const effect = await predictDrainEffect(async () => findFleetAgent(fleet).catch(() => client), apps, {
+    region,
+    worker,
+  });
   if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
   await warnOfLosses(options, { region, worker }, effect);
-  const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);
+  const state = await drainAndWaitIfAsked(async (how) => client.call(API.drainWorker, { path, ...how }), options);
   print(options.output, { ...state, ...effect }, () => `${printable(worker)} in ${region} is drained\n`);
 }
 
@@ -59,11 +62,11 @@ async function drainSelf(options: DrainFlags): Promise<void> {
       worker,
       apps = [],
     } = await localClient.call(API.getWorker, { path: { name }, query: { apps: true } });
-    const effect = await effectOf(async () => localClient, apps, { region, worker });
+    const effect = await predictDrainEffect(async () => localClient, apps, { region, worker });
     if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
     await warnOfLosses(options, { region, worker }, effect);
   }
-  const state = await drainWith(async (how) => localClient.call(API.drainHost, how), options);
+  const state = await drainAndWaitIfAsked(async (how) => localClient.call(API.drainHost, how), options);
   print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
 }
 
@@ -79,7 +82,7 @@ export async function resume(name: string | undefined, options: Flags & { readon
 async function resumeNamed(worker: string, options: Flags & { readonly adopt?: boolean }): Promise<WorkerState> {
   // The worker's own agent carries out an adoption, so it is asked first.
   const prefersOwnAgent = options.adopt;
-  const { client, path } = await findWorker(await fleetOf(options), worker, options, prefersOwnAgent);
+  const { client, path } = await findWorker(await loadFleet(options), worker, options, prefersOwnAgent);
   return client.call(options.adopt === true ? API.adoptMachines : API.resumeWorker, { path });
 }
 
@@ -112,6 +115,6 @@ async function connectToLocalAgent({ agent }: Flags): Promise<PatinaClient> {
   useCaller({ regions: {}, global: [] }, process.env);
   const client = new PatinaClient(agent ?? localAgent());
   const { cluster = "" } = await client.call(API.getLiveness);
-  learnApi(client.url, cluster); // The cluster determines which credential is sent.
+  rememberClusterOfUrl(client.url, cluster); // The cluster determines which credential is sent.
   return client;
 }

@@ -8,7 +8,7 @@ import { type Answer, API } from "@patina/contract";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { askRegions } from "./find-worker.js";
-import { type CommonOptions, fleetToRead } from "./options.js";
+import { type CommonOptions, loadFleetForReading } from "./options.js";
 import { hostsText } from "./worker-host-index.js";
 
 interface ListFlags extends CommonOptions {
@@ -19,7 +19,7 @@ interface ListFlags extends CommonOptions {
 type ListedWorker = Answer<typeof API.getWorker> & { readonly machines: number };
 
 export async function list(options: ListFlags): Promise<void> {
-  const answers = await askRegions(await fleetToRead(options), options, async (client) =>
+  const answers = await askRegions(await loadFleetForReading(options), options, async (client) =>
     client.call(API.listWorkers, { query: { details: true } }),
   );
   if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;

@@ -9,8 +9,8 @@ import { WORKER_SOURCES } from "@patina/endpoints";
 import type { Command } from "commander";
 import { print } from "../output.js";
 import { findWorker } from "./find-worker.js";
-import { type CommonOptions, fleetOf } from "./options.js";
-import { writerOf } from "./sql.js";
+import { type CommonOptions, loadFleet } from "./options.js";
+import { findAgentForWrite } from "./sql.js";
 
 interface Flags extends CommonOptions {
   readonly region?: string;
@@ -37,14 +37,14 @@ async function release(worker: string, lease: string, options: Flags): Promise<v
   }
   const prefersOwnAgent = true;
   // The API lists all leases as `registrars`, whoever holds them.
-  const { region, registrars = {} } = await findWorker(await fleetOf(options), worker, options, prefersOwnAgent);
+  const { region, registrars = {} } = await findWorker(await loadFleet(options), worker, options, prefersOwnAgent);
   if (!Object.hasOwn(registrars, lease)) {
     throw new AppError("bad-request", `the worker ${worker} has no lease ${lease}`, {
       hint: `\`patina workers list --region ${region}\` shows the leases.`,
     });
   }
   const query = { worker, ...(options.force === true && { force: true }) };
-  const ownAgent = await writerOf({ ...options, region, worker });
+  const ownAgent = await findAgentForWrite({ ...options, region, worker });
   await ownAgent.call(API.forgetRegistrar, { path: { source: lease }, query });
   print(options.output, { region, worker, lease }, () => `released the lease ${lease} of ${printable(worker)}\n`);
 }

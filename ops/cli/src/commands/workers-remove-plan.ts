@@ -9,7 +9,7 @@ import { shellWord } from "@patina/health";
 import { findFleetAgent, type Fleet, mapLimited } from "@patina/operator";
 import { type DestructiveFlags, isOnTerminal } from "../operations/destructive.js";
 import { counted } from "../output.js";
-import { effectOf, strandedTexts } from "./drain-effect.js";
+import { predictDrainEffect, strandedTexts } from "./drain-effect.js";
 import type { Host } from "./host-to-remove.js";
 import type { CommonOptions } from "./options.js";
 
@@ -71,6 +71,6 @@ export async function lastMachineWarnings(fleet: Fleet, hosts: readonly Host[], 
   );
   const apps = new Set(reports.flatMap((report) => report?.apps ?? []));
   const targets = workers.map(({ name, cluster }) => ({ region: cluster, worker: name }));
-  const effect = await effectOf(async () => findFleetAgent(fleet), [...apps], ...targets);
+  const effect = await predictDrainEffect(async () => findFleetAgent(fleet), [...apps], ...targets);
   return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
 }

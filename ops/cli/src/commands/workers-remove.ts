@@ -14,13 +14,13 @@ import { type Fleet, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmPlan, destructive } from "../operations/destructive.js";
+import { openMatchingFleetDir } from "../contexts/fleet-dir.js";
+import { confirmOrReportDryRun, withDestructiveOptions } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
 import { ignoreUnknownMember } from "./find-worker.js";
-import { type Host, hostOf, isAlive } from "./host-to-remove.js";
-import { fleetOf } from "./options.js";
+import { type Host, findHostToRemove, isAlive } from "./host-to-remove.js";
+import { loadFleet } from "./options.js";
 import { globalOption } from "./region-option.js";
 import { revokedText, revokeHost } from "./revoking.js";
 import { assertStopped, lastMachineWarnings, removalSteps, type RemoveFlags } from "./workers-remove-plan.js";
@@ -35,7 +35,7 @@ const REMOVE_TIMEOUT_MS = 120_000;
 const SHUT_OUT_WITHIN_MS = 60_000;
 
 export function addRemove(command: Command): void {
-  destructive(withDir(command))
+  withDestructiveOptions(withDir(command))
     .argument("<name...>", "the hosts to remove, by name, address or node id")
     .addOption(globalOption())
     .option("--revoke", "also revoke the host's certificate permanently, and remove the host from the fleet directory")
@@ -51,14 +51,14 @@ export function addRemove(command: Command): void {
 
 /** Removes the named hosts. All names are looked up first, so that a typo in one name changes nothing. */
 async function remove(names: readonly string[], flags: RemoveFlags): Promise<void> {
-  const fleet = await fleetOf(flags);
-  const dir = flags.revoke === true ? await directoryOf(fleet, flags.dir) : undefined;
+  const fleet = await loadFleet(flags);
+  const dir = flags.revoke === true ? await openMatchingFleetDir(fleet, flags.dir) : undefined;
   const hosts: Host[] = [];
-  for (const name of names) hosts.push(await hostOf(fleet, dir, name, flags));
+  for (const name of names) hosts.push(await findHostToRemove(fleet, dir, name, flags));
   assertStopped(hosts, flags);
   const steps = hosts.flatMap((host) => removalSteps(host, flags));
   const warnings = await lastMachineWarnings(fleet, hosts, flags);
-  if (!(await confirmPlan(flags, [...steps, ...warnings]))) return;
+  if (!(await confirmOrReportDryRun(flags, [...steps, ...warnings]))) return;
   const removed: Removed[] = [];
   const lines: string[] = [];
   try {

@@ -5,12 +5,12 @@
 import { AppError, durationMs } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Command, Option } from "commander";
-import { recorded } from "../operations/operation.js";
+import { withAuditLogging } from "../operations/operation.js";
 import { print } from "../output.js";
-import { withEffect } from "./drain-effect.js";
+import { withDryRunAndForce } from "./drain-effect.js";
 import { wellConnectedAgent, withWait } from "./draining.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { inRegion, withRegion } from "./region-option.js";
+import { type CommonOptions, loadFleet, withCommon } from "./options.js";
+import { passRegionTo, withRegion } from "./region-option.js";
 import { drain, resume } from "./workers-drain.js";
 import { list } from "./workers-list.js";
 import { addRelease } from "./workers-release.js";
@@ -27,7 +27,7 @@ export function addWorkers(program: Command): void {
       "look only in this region (default: all regions)",
     );
   const withNameOrSelf = (command: Command): Command =>
-    recorded(command)
+    withAuditLogging(command)
       .argument("[name]", "the worker")
       .addOption(
         new Option(
@@ -41,7 +41,7 @@ export function addWorkers(program: Command): void {
   add("list", "list the workers, and whether their machines get traffic")
     .option("--all", "also list workers that are gone and have no rows")
     .action(list);
-  withEffect(
+  withDryRunAndForce(
     withWait(withNameOrSelf(add("drain", "stop traffic to a worker by taking its machines out of all endpoint lists"))),
     "skip the countdown on a terminal",
   ).action(drain);
@@ -57,15 +57,15 @@ export function addWorkers(program: Command): void {
   addRemove(
     add("remove", "evict a worker or a router and delete its rows; with --revoke, also revoke its certificate"),
   );
-  recorded(withCommon(withRegion(workers.command("auto-remove"))))
+  withAuditLogging(withCommon(withRegion(workers.command("auto-remove"))))
     .description("set how long a worker may be unreachable before its region removes it")
     .argument("<time>", "a duration from 1m to 365d, such as 10m, or `never`")
-    .action(inRegion(autoRemove));
+    .action(passRegionTo(autoRemove));
 }
 
 async function autoRemove(region: string, time: string, options: CommonOptions): Promise<void> {
   const seconds = parseAwaySeconds(time);
-  const agent = await wellConnectedAgent(await fleetOf(options), region);
+  const agent = await wellConnectedAgent(await loadFleet(options), region);
   const state = await agent.call(API.setAutoRemove, { body: { after_seconds: seconds } });
   const what = seconds === null ? "keeps workers that stay away" : `removes workers that stay away for ${seconds} s`;
   print(options.output, state, () => `${region} ${what}\n`);

@@ -3,7 +3,7 @@
  * each position of the command line, and `scripts.ts` embeds it in the completion scripts.
  */
 import type { Command, Option } from "commander";
-import { commandsIn, listedIn, pathOf } from "../help/command-tree.js";
+import { commandsIn, visibleSubcommandsOf, pathOf } from "../help/command-tree.js";
 
 /**
  * The completions for each position. A key is a command's path followed by one more word:
@@ -25,7 +25,7 @@ export function wordsOf(program: Command): Words {
       for (const flag of [short, long]) if (required && flag !== undefined) put(flag, argChoices);
     for (const [place, { argChoices }] of command.registeredArguments.entries())
       if (argChoices !== undefined) put(String(place), argChoices);
-    const children = listedIn(command).map((child) => child.name());
+    const children = visibleSubcommandsOf(command).map((child) => child.name());
     if (children.length > 0) put("0", children);
   }
   return words;

@@ -11,11 +11,12 @@ import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { fingerprintsOf, memberNameOf } from "@patina/security";
 import { decodePem } from "@patina/system";
 
-export function operatorClaimant(fleet: Fleet, cluster: string): Claimant {
+export function storeOwnershipEvidence(fleet: Fleet, cluster: string): Claimant {
   // The local fleet of `npm start` keeps its CA beside its agents' directories. PATINA_IDENTITY is ignored for it,
   // because it may be meant for another fleet.
   const nodeDir = agentsOfCluster(fleet, cluster)[0]?.node_dir;
-  if (nodeDir !== undefined) return { authorities: authoritiesIn(join(nodeDir, "../../authority/ca.crt")), nodes: [] };
+  if (nodeDir !== undefined)
+    return { authorities: readCaFingerprints(join(nodeDir, "../../authority/ca.crt")), nodes: [] };
   const identity = fleet.identity ?? process.env["PATINA_IDENTITY"];
   if (identity === undefined) return { authorities: [], nodes: [] };
   // If the identity is inside a fleet directory, the member certificates there give the node ids, which can include
@@ -25,10 +26,10 @@ export function operatorClaimant(fleet: Fleet, cluster: string): Claimant {
   const nodes = certificates
     .filter(existsSync)
     .flatMap((path) => memberNameOf(new X509Certificate(readFileSync(path)))?.node ?? []);
-  return { authorities: authoritiesIn(join(identity, `${cluster}.ca.crt`)), nodes };
+  return { authorities: readCaFingerprints(join(identity, `${cluster}.ca.crt`)), nodes };
 }
 
 /** Returns the fingerprints of the CA certificates in a PEM file, or an empty list if the file does not exist. */
-export function authoritiesIn(path: string): string[] {
+export function readCaFingerprints(path: string): string[] {
   return existsSync(path) ? fingerprintsOf(decodePem(readFileSync(path), path)) : [];
 }

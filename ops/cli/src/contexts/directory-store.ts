@@ -9,7 +9,7 @@ import type { StoreLocation } from "@patina/backup";
 import { type Fleet, isSameStore } from "@patina/operator";
 import { readJsonFile } from "@patina/system";
 import { isAnyClusterDown } from "./fallback-stores.js";
-import { directoryOf } from "./fleet-dir.js";
+import { openMatchingFleetDir } from "./fleet-dir.js";
 
 export async function storeInDirectory(dir: string, fleet: Fleet): Promise<StoreLocation | undefined> {
   const keyPath = join(dir, "checkpoint-key.json");
@@ -33,6 +33,6 @@ async function belongsToFleet(dir: string, storeInDir: string, fleet: Fleet): Pr
   if (isSameStore(storeInDir, fleet.checkpoints)) return true;
   if (!isAnyClusterDown(fleet)) return false;
   // While a cluster is down, `fleet.checkpoints` may be an outdated URL from last time, so compare the agents instead.
-  const listsSameAgents = (await directoryOf(fleet, dir)) !== undefined;
+  const listsSameAgents = (await openMatchingFleetDir(fleet, dir)) !== undefined;
   return listsSameAgents;
 }

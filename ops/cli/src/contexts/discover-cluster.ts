@@ -6,7 +6,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, isUpFor } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, learnApi } from "@patina/operator";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, rememberClusterOfUrl } from "@patina/operator";
 
 export const TIMEOUT_MS = 3000;
 /**
@@ -80,8 +80,8 @@ export async function clusterAt(api: string, timeoutMs: number, signal?: AbortSi
   const client = new PatinaClient(api, { timeoutMs });
   const options = signal === undefined ? {} : { signal };
   const { cluster, self, members, unheard = [], names: routerNames } = await membersAt(api, timeoutMs, options);
-  const setup = await client.callIfThere(API.getFleet, options);
-  const { workers = [] } = (await client.callIfThere(API.listWorkers, options)) ?? {};
+  const setup = await client.callIfRouteExists(API.getFleet, options);
+  const { workers = [] } = (await client.callIfRouteExists(API.listWorkers, options)) ?? {};
 
   const workerNames = new Map(workers.map(({ node, worker }) => [node, worker]));
   const nameOf = (node: string): string => workerNames.get(node) ?? routerNames?.[node] ?? node.slice(0, 8);
@@ -116,6 +116,6 @@ export async function nodeAt(api: string): Promise<string | undefined> {
 async function membersAt(api: string, timeoutMs: number, options: { signal?: AbortSignal }): Promise<MembersDocument> {
   const client = new PatinaClient(api, { timeoutMs });
   const { cluster } = await client.call(API.getLiveness, options);
-  if (cluster !== undefined) learnApi(api, cluster); // The cluster determines which credential is sent.
+  if (cluster !== undefined) rememberClusterOfUrl(api, cluster); // The cluster determines which credential is sent.
   return client.call(API.listMembers, options);
 }

@@ -6,9 +6,9 @@
  */
 import { expectName, reachThrough } from "@patina/api/client";
 import { asAppError, messageOf, must } from "@patina/base";
-import { learnApi } from "@patina/operator";
+import { rememberClusterOfUrl } from "@patina/operator";
 import { type Cluster, clusterAt, nodeAt } from "./discover-cluster.js";
-import { namesBehind } from "./tunnel-names.js";
+import { fetchCertHostNames } from "./tunnel-names.js";
 
 /**
  * Queries the URL that the user gave. Behind a tunnel or a published port, the address that the agent advertises is
@@ -19,7 +19,7 @@ export async function clusterAtGivenUrl(api: string, timeoutMs: number): Promise
   const { nodeId, meta } = must(cluster.self, "the agent that has answered");
   // The advertised address is preferred if it works, because the given URL may be a load balancer.
   const advertisedAddressWorks = meta.api === api || (await nodeAt(meta.api)) === nodeId;
-  return advertisedAddressWorks ? cluster : reachedThrough(cluster, api);
+  return advertisedAddressWorks ? cluster : routeEntryAgentVia(cluster, api);
 }
 
 /**
@@ -34,7 +34,7 @@ async function clusterBehindTunnel(api: string, timeoutMs: number): Promise<Clus
   } catch (firstError) {
     if (!mayBeNameMismatch(firstError)) throw firstError;
     let lastError = firstError;
-    for (const name of await namesBehind(api)) {
+    for (const name of await fetchCertHostNames(api)) {
       expectName(api, name);
       try {
         return await clusterAt(api, timeoutMs);
@@ -48,10 +48,10 @@ async function clusterBehindTunnel(api: string, timeoutMs: number): Promise<Clus
 }
 
 /** Routes all later requests for the responding agent through `api`, and lists that agent first. */
-export function reachedThrough(cluster: Cluster, api: string): Cluster {
+export function routeEntryAgentVia(cluster: Cluster, api: string): Cluster {
   const { meta } = must(cluster.self, "the agent that has answered");
   reachThrough(meta.api, api);
-  learnApi(meta.api, cluster.name); // The cluster determines which credential is sent.
+  rememberClusterOfUrl(meta.api, cluster.name); // The cluster determines which credential is sent.
   const entryAgents = cluster.up.filter((it) => it.api === meta.api).map((it) => ({ ...it, through: api }));
   return { ...cluster, up: [...entryAgents, ...cluster.up.filter((it) => it.api !== meta.api)] };
 }

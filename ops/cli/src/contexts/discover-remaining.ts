@@ -5,9 +5,9 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, learnApi } from "@patina/operator";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, rememberClusterOfUrl } from "@patina/operator";
 import { type Cluster, findCluster, rememberedAgentsIn } from "./discover-cluster.js";
-import { withUnheard } from "./discover-unheard.js";
+import { locateMissingMembers } from "./discover-unheard.js";
 
 /** `queriedClusters` are not asked again. The list may be empty if the agent that the user named is down. */
 export async function discoverRemaining(
@@ -18,7 +18,7 @@ export async function discoverRemaining(
   const discoverCluster = async (name: string, apis: readonly string[]): Promise<Cluster> => {
     const cluster = queriedClusters.find((it) => it.name === name) ?? (await findCluster(name, apis, remembered));
     // The responding agent may know some members only by node id, so look for them at the other known addresses.
-    return withUnheard(cluster, apis, rememberedAgentsIn(remembered, name));
+    return locateMissingMembers(cluster, apis, rememberedAgentsIn(remembered, name));
   };
   const [entryCluster] = queriedClusters;
   const global = await discoverCluster(GLOBAL_CLUSTER, entryCluster?.routers ?? []);
@@ -61,7 +61,7 @@ function learnPublished(regions: ReadonlyMap<string, readonly string[]>): void {
   const published = [...regions.values()].flat();
   const isPublishedOnce = (api: string): boolean => published.indexOf(api) === published.lastIndexOf(api);
   for (const [region, apis] of regions) {
-    for (const api of apis.filter(isPublishedOnce)) learnApi(api, region);
+    for (const api of apis.filter(isPublishedOnce)) rememberClusterOfUrl(api, region);
   }
 }
 

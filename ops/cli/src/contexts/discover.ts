@@ -16,7 +16,7 @@ import { API } from "@patina/contract";
 import { type Fleet, GLOBAL_CLUSTER, isUnreachable, useCaller, useOnlySockets } from "@patina/operator";
 import { note } from "../output.js";
 import { type Cluster, clusterAt, findCluster, TIMEOUT_MS } from "./discover-cluster.js";
-import { clusterAtGivenUrl, reachedThrough } from "./discover-entry.js";
+import { clusterAtGivenUrl, routeEntryAgentVia } from "./discover-entry.js";
 import { discoverRemaining } from "./discover-remaining.js";
 import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 
@@ -96,7 +96,7 @@ export async function discoverThroughSockets(sockets: readonly string[]): Promis
   const outcomes = await Promise.allSettled(
     sockets.map(async (socket) => {
       const cluster = await clusterAt(socket, ONLY_AGENT_TIMEOUT_MS);
-      return reachedThrough(cluster, socket); // Later requests to this agent use the socket too.
+      return routeEntryAgentVia(cluster, socket); // Later requests to this agent use the socket too.
     }),
   );
   const localClusters = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));

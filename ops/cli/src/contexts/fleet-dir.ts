@@ -9,7 +9,7 @@ import type { FleetDir } from "@patina/provisioning";
  * Returns undefined if the directory does not exist or belongs to another fleet. Fleets are matched by their agents'
  * URLs, because staging and production often use the same names.
  */
-export async function directoryOf({ regions, global }: Fleet, dir: string): Promise<FleetDir | undefined> {
+export async function openMatchingFleetDir({ regions, global }: Fleet, dir: string): Promise<FleetDir | undefined> {
   // This large package is loaded on demand, because most commands do not need it.
   const { apiOf, FleetDir: Directory } = await import("@patina/provisioning");
   const found = new Directory(dir);

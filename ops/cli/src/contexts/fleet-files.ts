@@ -3,7 +3,7 @@
  *
  * - With `--fleet`, they describe the whole fleet (`fleetInFiles`).
  * - For a fleet that was discovered over the network, they supply only the URL and key of the checkpoint store, which
- *   holds the backups (`storeOfIdentity` and `withStoreOf`).
+ *   holds the backups (`findStoreBesideCerts` and `withStoreKeyAndFallback`).
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -40,7 +40,7 @@ function isInFleetDirectory(file: string): boolean {
  * certificates are in `prod/admin/`, then `prod/` may be this fleet's directory, with the store's URL in `fleet.json`
  * and the key in `checkpoint-key.json`.
  */
-export async function storeOfIdentity(
+export async function findStoreBesideCerts(
   certificateDir: string | undefined,
   fleet: Fleet,
 ): Promise<StoreLocation | undefined> {
@@ -50,9 +50,13 @@ export async function storeOfIdentity(
 
 /**
  * Adds the checkpoint store's key file to a discovered fleet, because agents do not reveal their key. `onDisk` is the
- * result of `storeOfIdentity`.
+ * result of `findStoreBesideCerts`.
  */
-export function withStoreOf(onDisk: StoreLocation | undefined, fleet: Fleet, keyOverride: string | undefined): Fleet {
+export function withStoreKeyAndFallback(
+  onDisk: StoreLocation | undefined,
+  fleet: Fleet,
+  keyOverride: string | undefined,
+): Fleet {
   const keyFileFor = (store: string | undefined): string | undefined => {
     if (keyOverride !== undefined) return keyOverride;
     return isSameStore(store, onDisk?.store) ? onDisk?.keyFile : undefined;

@@ -17,7 +17,7 @@ const NAMES_MAX = 4;
  * addresses and `localhost` are inspected, because a mismatch for a real host name suggests a wrong server. No
  * credential is sent.
  */
-export async function namesBehind(url: string): Promise<string[]> {
+export async function fetchCertHostNames(url: string): Promise<string[]> {
   const { protocol, hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|]$/g, ""); // A URL has brackets around an IPv6 address.
   const ca = authoritiesOfCaller(process.env);

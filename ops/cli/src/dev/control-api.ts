@@ -2,7 +2,7 @@
  * Serves a small HTTP API on the loopback address for the local fleet of `patina dev`. The agents are child processes
  * of that command's supervisor, so other commands, such as a restore, use this API to stop and start them.
  */
-import { foreignProblem, isSafeName, type Port, problemResponse, serveApi } from "@patina/api";
+import { originOrHostProblem, isSafeName, type Port, problemResponse, serveApi } from "@patina/api";
 import { AppError } from "@patina/base";
 import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { Hono } from "hono";
@@ -15,7 +15,7 @@ export async function serveControl(supervisor: Supervisor, fleet: Fleet, port: n
   // clients other than browsers use any host name.
   app.use(async ({ req }, next) => {
     const request = { host: req.header("host"), origin: req.header("origin"), userAgent: req.header("user-agent") };
-    const problem = foreignProblem(request, isSafeName, false);
+    const problem = originOrHostProblem(request, isSafeName, false);
     if (problem !== undefined) throw new AppError("origin-refused", problem);
     await next();
   });
@@ -34,7 +34,7 @@ export async function serveControl(supervisor: Supervisor, fleet: Fleet, port: n
   });
   app.post("/clusters/:cluster/start", async (c) => {
     for (const { name } of agentsOfCluster(fleet, c.req.param("cluster"))) supervisor.start(name);
-    await supervisor.ready();
+    await supervisor.waitUntilAllReady();
     return c.json({ ok: true });
   });
   return serveApi(app, { host: "127.0.0.1", port });

@@ -32,7 +32,7 @@ export class LocalFleet {
     const control = await openControl(supervisor, layout);
     try {
       for (const { name } of layout.agents) supervisor.start(name);
-      await supervisor.ready(onReady);
+      await supervisor.waitUntilAllReady(onReady);
     } catch (thrown) {
       await supervisor.stopAll();
       await control.close();

@@ -55,7 +55,7 @@ export class Supervisor {
   }
 
   /** Waits until every started agent is ready. If one exits instead, throws with the end of its log. */
-  async ready(onReady: (name: string) => void = () => undefined): Promise<void> {
+  async waitUntilAllReady(onReady: (name: string) => void = () => undefined): Promise<void> {
     const waiting = [...this.#children.values()].filter(({ wanted }) => wanted === "running");
     await Promise.all(
       waiting.map(async (child) => {

@@ -10,7 +10,7 @@ export function commandsIn(command: Command): Command[] {
 }
 
 /** The subcommands that the help lists, without `help` itself. */
-export function listedIn(command: Command): Command[] {
+export function visibleSubcommandsOf(command: Command): Command[] {
   const visible = command.createHelp().visibleCommands(command);
   return command.commands.filter((child) => visible.includes(child));
 }

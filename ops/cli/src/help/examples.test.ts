@@ -3,10 +3,10 @@ import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { programFor } from "../program.js";
 import { parsed, wordsIn } from "../testing/idle-program.js";
-import { listedIn, pathOf } from "./command-tree.js";
+import { visibleSubcommandsOf, pathOf } from "./command-tree.js";
 
 function listedBelow(command: Command): Command[] {
-  return [command, ...listedIn(command).flatMap(listedBelow)];
+  return [command, ...visibleSubcommandsOf(command).flatMap(listedBelow)];
 }
 
 function helpOf(command: Command): string {

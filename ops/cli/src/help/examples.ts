@@ -4,7 +4,7 @@
  * `FIRST_STEPS` instead.
  */
 import type { Command } from "commander";
-import { listedIn, pathOf } from "./command-tree.js";
+import { visibleSubcommandsOf, pathOf } from "./command-tree.js";
 
 const FIRST_STEPS = `patina dev
 patina status
@@ -144,7 +144,7 @@ function examplesOf(command: Command): string[] {
   if (command.parent === null) return FIRST_STEPS.split("\n");
   const belongsToSubcommand = (line: string): boolean => command.commands.some((child) => invokes(line, child));
   const ownExamples = EXAMPLES.split("\n").filter((line) => invokes(line, command) && !belongsToSubcommand(line));
-  const visibleSubcommands = listedIn(command);
+  const visibleSubcommands = visibleSubcommandsOf(command);
   const firstOfEachSubcommand = visibleSubcommands.flatMap((child) => examplesOf(child).slice(0, 1));
   return [...ownExamples, ...firstOfEachSubcommand];
 }

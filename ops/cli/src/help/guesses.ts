@@ -4,7 +4,7 @@
  * suggested.
  */
 import type { Command } from "commander";
-import { listedIn, pathOf } from "./command-tree.js";
+import { visibleSubcommandsOf, pathOf } from "./command-tree.js";
 
 /** For each real command, the words that users of other programs are likely to try. */
 const GUESSES: Readonly<Record<string, string>> = {
@@ -83,7 +83,7 @@ function suggestionsFor(command: Command, word: string): string[] {
 }
 
 function listedDescendants(parent: Command): Command[] {
-  return listedIn(parent).flatMap((child) => [child, ...listedDescendants(child)]);
+  return visibleSubcommandsOf(parent).flatMap((child) => [child, ...listedDescendants(child)]);
 }
 
 function spellings(name: string): string[] {

@@ -8,12 +8,12 @@ import { AppError } from "@patina/base";
 import type { Command } from "commander";
 import { pc, withColours } from "../colours.js";
 import { note, type OutputFormat, printJson } from "../output.js";
-import { onInterrupt } from "./interruption.js";
-import { type OperationFlags, recorded } from "./operation.js";
+import { setInterruptMessage } from "./interruption.js";
+import { type OperationFlags, withAuditLogging } from "./operation.js";
 
 const COUNTDOWN_SECONDS = 10;
 
-// What Ctrl-C prints (through `onInterrupt`) before and after the command has begun to carry out its plan.
+// What Ctrl-C prints (through `setInterruptMessage`) before and after the command has begun to carry out its plan.
 const UNCHANGED = "Nothing was changed.";
 const UNDER_WAY =
   "Agents will finish the requests that they have received, which `patina events` shows. Run the command again to do the rest.";
@@ -32,17 +32,17 @@ interface Rule {
 }
 
 /** Adds `--dry-run`, `--yes` and `--reason`. */
-export function destructive(command: Command, { needsYes, onlyWith }: Rule = {}): Command {
+export function withDestructiveOptions(command: Command, { needsYes, onlyWith }: Rule = {}): Command {
   const when = onlyWith === undefined ? "" : `with --${onlyWith}: `;
   const yes = needsYes
     ? "apply the plan; without this flag, nothing is changed"
     : `${when}skip the countdown on a terminal`;
-  return recorded(command)
+  return withAuditLogging(command)
     .option("--dry-run", `${when}show the plan without changing anything`)
     .option("--yes", yes)
     .hook("preAction", (_, acting) => {
       const flags = acting.optsWithGlobals();
-      if (onlyWith === undefined || flags[onlyWith] === true) return onInterrupt(UNCHANGED);
+      if (onlyWith === undefined || flags[onlyWith] === true) return setInterruptMessage(UNCHANGED);
       // The command has no dry run in this mode. Ignoring the flag would make changes that the user meant only to
       // preview.
       if (flags["dryRun"] === true)
@@ -59,20 +59,23 @@ export function dryRunUnlessYes<Flags extends DestructiveFlags>(flags: Flags): F
  * Prints the plan, counts down if necessary, and returns whether to proceed. Use it for commands that print their own
  * result in a dry run.
  */
-export async function announcePlan({ dryRun, yes }: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
+export async function confirmUnlessDryRun(
+  { dryRun, yes }: DestructiveFlags,
+  plan: readonly string[],
+): Promise<boolean> {
   note([pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
   if (dryRun === true) return false;
   if (yes !== true) await countDownOnTerminal("--yes");
-  onInterrupt(UNDER_WAY);
+  setInterruptMessage(UNDER_WAY);
   return true;
 }
 
 /**
- * Like `announcePlan`, for commands whose dry run has no result other than the plan. With `-o json`, a dry run prints
+ * Like `confirmUnlessDryRun`, for commands whose dry run has no result other than the plan. With `-o json`, a dry run prints
  * the plan as JSON.
  */
-export async function confirmPlan(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
-  if (await announcePlan(flags, plan)) return true;
+export async function confirmOrReportDryRun(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
+  if (await confirmUnlessDryRun(flags, plan)) return true;
   if (flags.output === "json") printJson({ dry_run: true, plan }, 2);
   note(UNCHANGED);
   return false;

@@ -1,6 +1,6 @@
 /**
  * Handles Ctrl-C for commands that should not just die. With `onCtrlC`, a command can finish its current step and shut
- * down cleanly. With `onInterrupt`, it tells the operator what state it leaves behind before exiting. A second Ctrl-C
+ * down cleanly. With `setInterruptMessage`, it tells the operator what state it leaves behind before exiting. A second Ctrl-C
  * exits immediately.
  */
 import { note } from "../output.js";
@@ -12,7 +12,7 @@ import { note } from "../output.js";
 const DUPLICATE_SIGNAL_MS = 500;
 const LAST_STEP_WITHIN_MS = 2000;
 
-/** The arguments of the latest call to `onInterrupt`. It is undefined until the first call installs the handler. */
+/** The arguments of the latest call to `setInterruptMessage`. It is undefined until the first call installs the handler. */
 let pending: { readonly text: string; readonly lastStep: (() => Promise<void>) | undefined } | undefined;
 
 /** Calls `handle` on the first Ctrl-C. Returns a function that removes the handler. */
@@ -33,7 +33,7 @@ export function onCtrlC(handle: () => void): () => void {
  * Arranges for Ctrl-C to print `text`, run `lastStep`, and then exit as the signal normally would. Each call replaces
  * the previous one.
  */
-export function onInterrupt(text: string, lastStep?: () => Promise<void>): void {
+export function setInterruptMessage(text: string, lastStep?: () => Promise<void>): void {
   if (pending === undefined) {
     const stopListening = onCtrlC(() => interrupt(stopListening));
   }

@@ -1,6 +1,6 @@
 /**
- * Connects commands to the audit log that `patina events` shows. `recorded` tags all of a command's requests with one
- * operation id, the user and the `--reason`, so that agents can record them together. `ReportedEvent` is for work that
+ * Connects commands to the audit log that `patina events` shows. `withAuditLogging` tags all of a command's requests with one
+ * operation id, the user and the `--reason`, so that agents can record them together. `CommandAuditEvent` is for work that
  * the command performs itself, such as pruning a store, whose start and outcome it has to report to an agent.
  */
 import { hostname, userInfo } from "node:os";
@@ -12,7 +12,7 @@ import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
-import { onInterrupt } from "./interruption.js";
+import { setInterruptMessage } from "./interruption.js";
 
 /** Agents truncate longer reasons anyway, and would reject a request with a huge header. */
 const REASON_CHARS_MAX = 300;
@@ -25,7 +25,7 @@ export interface OperationFlags {
 }
 
 /** Declares a command as one that appears in the audit log, and adds `--reason`. */
-export function recorded(command: Command): Command {
+export function withAuditLogging(command: Command): Command {
   return command
     .addOption(
       new Option("--reason <text>", "the reason for this operation, which `patina events` shows").env("PATINA_REASON"),
@@ -54,7 +54,7 @@ interface EventOutcome {
 }
 
 /** An audit event whose outcome only the command knows. A failure to record the event never stops the work. */
-export class ReportedEvent {
+export class CommandAuditEvent {
   readonly #apis: readonly string[];
   readonly #event: { readonly action: ReportedAction; readonly subject: string };
   /** The agent that records the event. It is undefined before `begin`, and if no agent has responded. */
@@ -82,11 +82,11 @@ export class ReportedEvent {
     this.#agent = await Promise.any(livenessProbes).catch(() => undefined); // A cluster that is down keeps no record.
     agentFound.abort();
     await this.#report({});
-    onInterrupt(ifInterrupted, async () => this.#report({ outcome: "interrupted" }));
+    setInterruptMessage(ifInterrupted, async () => this.#report({ outcome: "interrupted" }));
   }
 
   /** Runs `work`, and records its outcome if `begin` has been called by then. */
-  async around<T>(
+  async runAndRecordOutcome<T>(
     work: () => Promise<T>,
     outcomeOf: (result: T) => EventOutcome = () => ({ outcome: "done" }),
   ): Promise<T> {

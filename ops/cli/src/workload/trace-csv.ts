@@ -1,11 +1,11 @@
 /**
  * Parses and validates the CSV file of `patina dev --trace`, which has one row per recorded instance. The header must
  * name each of `COLUMNS` once, in any order, and other columns are ignored. The `_time` and `_request` columns hold a
- * number or nothing. `atOffset` adds the position in the file to an error.
+ * number or nothing. `errorAtOffset` adds the position in the file to an error.
  */
 import { createReadStream } from "node:fs";
 import { AppError, isDecimal, must, quoted } from "@patina/base";
-import { assertReadable, atOffset, csvNumber, csvTable, namedTwice, plainName, Totals } from "@patina/importer";
+import { assertReadable, errorAtOffset, csvNumber, csvTable, namedTwice, plainName, Totals } from "@patina/importer";
 import { openText } from "@patina/system";
 
 const COLUMNS = [
@@ -39,11 +39,11 @@ export async function readRows(path: string): Promise<Row[]> {
         try {
           return [name, validatedCell(name, text.trim(), table.delimiter)];
         } catch (thrown) {
-          throw atOffset(record, offset, thrown);
+          throw errorAtOffset(record, offset, thrown);
         }
       });
       // This throws if the line is a spreadsheet's row of totals, rather than an instance.
-      totals.add(
+      totals.addOrThrowIfTotalsRow(
         record,
         cells.map(([, cell]) => cell),
       );
@@ -64,7 +64,7 @@ function columnPositions(header: ReturnType<typeof csvTable>["header"]): number[
     });
   }
   const repeatedColumn = COLUMNS.find((column) => occurrences(column) > 1);
-  if (repeatedColumn !== undefined) throw atOffset(header, 0, namedTwice(repeatedColumn));
+  if (repeatedColumn !== undefined) throw errorAtOffset(header, 0, namedTwice(repeatedColumn));
   return COLUMNS.map((column) => names.indexOf(plainName(column)));
 }
 

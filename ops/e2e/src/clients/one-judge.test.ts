@@ -12,7 +12,7 @@ import {
   judgeFleet,
   KINDS,
   reportedIn,
-  withEffects,
+  flattenFindings,
 } from "@patina/health";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -63,5 +63,5 @@ test("the command, the tunnel, the page and the metric agree on each finding's s
 }, 120_000);
 
 function severitiesIn(facts: FleetFacts): Record<string, string> {
-  return Object.fromEntries(withEffects(judgeFleet(facts)).map(({ name, severity }) => [name, severity]));
+  return Object.fromEntries(flattenFindings(judgeFleet(facts)).map(({ name, severity }) => [name, severity]));
 }

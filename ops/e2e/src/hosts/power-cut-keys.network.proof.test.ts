@@ -194,9 +194,9 @@ describe("a power cut", { ...needsPowerCuts(STRACE), timeout: 900_000 }, () => {
     ];
     await cutAtEachRename(disk, disk.dir, patinaUntilRename(init), async (nth) => {
       if (fleet.isNew) await outputOf(runPatina(init));
-      expect(fleet.storeKey()?.mode, `rename ${nth}`).toBe("encrypted");
+      expect(fleet.repairAndReadStoreKey()?.mode, `rename ${nth}`).toBe("encrypted");
       for (const cluster of ["global", "iad"]) {
-        await fleet.authority(cluster);
+        await fleet.openCa(cluster);
         expect(existsSync(join(fleet.operator, `${cluster}.crt`)), `rename ${nth}`).toBe(true);
       }
     });

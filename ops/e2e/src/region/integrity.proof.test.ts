@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { digestsOf, isEqual } from "@patina/operator";
+import { digestsOf, doAllDigestsMatch } from "@patina/operator";
 import { Database } from "@patina/sqlite";
 import { CHECKOUT, type Fleet, type Host, expectWithin, until, untilEqual } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -281,7 +281,7 @@ describe("patina verify", { timeout: 60_000 }, () => {
     expect(rows).toEqual(
       (await client(0).query("SELECT id, app FROM machines WHERE id IN ('r1', 'r2', 'r3', 'p2') ORDER BY id")).rows,
     );
-    expect(isEqual(await digestsOf("iad", agents()))).toBe(true);
+    expect(doAllDigestsMatch(await digestsOf("iad", agents()))).toBe(true);
     await expect(
       client(1).request("/v1/repairs", { method: "POST", body: { table: "machines", bucket: 256 } }),
     ).rejects.toMatchObject({ code: "bad-request" });

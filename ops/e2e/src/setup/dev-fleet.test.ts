@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
-import { digestsOf, isEqual, readFleet, waitUntilConsistent } from "@patina/operator";
+import { digestsOf, doAllDigestsMatch, readFleet, waitUntilConsistent } from "@patina/operator";
 import { freePorts } from "@patina/security/testing";
 import { CHECKOUT, DevFleet, Runbook, type Started, succeeds, Terminal, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -25,7 +25,7 @@ const insert = (id: string, app: string) => [
   [id, app],
 ];
 const equal = async (region: string) =>
-  until(`${region} is equal`, async () => isEqual(await digestsOf(region, agents(region))));
+  until(`${region} is equal`, async () => doAllDigestsMatch(await digestsOf(region, agents(region))));
 const resolve = async (app: string) =>
   API.getPlacement
     .answer()

@@ -98,9 +98,9 @@ test("a key flag alone updates an existing fleet, or says why it does not", SLOW
   await expectRefused("fleet init --encrypt", "a key needs a store");
   await outputOf(patina(`fleet init --checkpoints file://${dir}/store`));
   await outputOf(patina("fleet init --sign"));
-  expect(keys.present()?.mode).toBe("signed");
+  expect(keys.readCurrent()?.mode).toBe("signed");
   await outputOf(patina("fleet init --encrypt"));
-  const key = keys.present();
+  const key = keys.readCurrent();
   expect(key?.mode).toBe("encrypted");
 
   expect((await add("iad", "worker")).config).toContain("key_file");
@@ -108,7 +108,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", SLOW
   expect((await patina("fleet init --sign")).stderr).toContain("with another key");
   await expectRefused("fleet init --encrypt --sign", "cannot be used with");
   await outputOf(patina("fleet init --checkpoint-key", keys.path));
-  expect(keys.present()).toEqual(key);
+  expect(keys.readCurrent()).toEqual(key);
 });
 
 test("setting a store prints the command that tests it", SLOW, async () => {

@@ -67,7 +67,7 @@ test("a deleted key is still missed after the store's URL has got another parame
 });
 
 test("a directory of 0.4.0 misses its key once it has written a host file", async () => {
-  fleet.keys.adopt(store);
+  fleet.keys.makePreparedKeyCurrent(store);
   expect(fleet.read().sealed_store).toBeUndefined();
   expect(await hostConfig()).toContain("key_file");
   rmSync(fleet.keys.path);

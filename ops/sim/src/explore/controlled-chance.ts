@@ -47,7 +47,7 @@ AntiEntropy.prototype.pickPeer = function pickPeer(connected: readonly NodeId[],
   const { node, isChosen } = syncTarget;
   if (!isChosen) return pickByChance.call(this, connected, now);
   if (node === undefined || !connected.includes(node)) return undefined;
-  this.begin(node, now);
+  this.beginRoundWith(node, now);
   return node;
 };
 

@@ -36,7 +36,7 @@ function* reachedBy({ events, nodes, acknowledged }: World): Generator<string, v
   for (const event of events) yield event.slice(event.indexOf(":") + 1);
   for (const { database } of nodes) {
     if (database === undefined) continue;
-    if (database.deletions.forgotten().size > 0) yield "a deletion was forgotten";
+    if (database.deletions.latestPurgedVersions().size > 0) yield "a deletion was forgotten";
     if (!database.isComplete) yield "rows depended on versions that were missing";
   }
   if (acknowledged.some(({ isLossAllowed }) => isLossAllowed)) {

@@ -104,7 +104,7 @@ export function takeStoreStep(world: World, word: string, i: number, b: string, 
     case "schema":
       return schema(world, i, (sql) => withZone(sql, b), b === "plain" ? ["t.zone"] : []);
     case "erase":
-      return void world.submit(i, { kind: "rows", rows: [database.schemas.drop(["t.zone"])] });
+      return void world.submit(i, { kind: "rows", rows: [database.schemas.buildDropWrite(["t.zone"])] });
     case "later":
       return schema(world, i, (sql) => sql + LATER, []);
     case "retry":

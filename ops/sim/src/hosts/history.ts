@@ -60,7 +60,7 @@ export class HostHistory {
     try {
       for (let n = 0; n < (options.hosts ?? 3); n++) history.#join(undefined, 0);
       await history.world.run(20_000);
-      await history.#operate(async (it) => it.order(WHOLE_REGION, "auto-remove", AUTO_REMOVE_SECONDS));
+      await history.#operate(async (it) => it.setAdminState(WHOLE_REGION, "auto-remove", AUTO_REMOVE_SECONDS));
       return await work(history);
     } finally {
       history.world.close();
@@ -193,8 +193,8 @@ export class HostHistory {
 
   async #shutDown(host: SimHost): Promise<true> {
     const { parts, nodeId } = must(host.process, "a running agent");
-    if (parts.ownName.refusal === undefined && host.disk.isFull !== true)
-      await this.#await(parts.lifeCycle.order(host.worker, "shutdown", nodeId));
+    if (parts.ownName.writeRefusalError === undefined && host.disk.isFull !== true)
+      await this.#await(parts.lifeCycle.setAdminState(host.worker, "shutdown", nodeId));
     this.world.stop(host, true);
     return this.#powerOff(host);
   }
@@ -243,7 +243,7 @@ export class HostHistory {
   async #handTo(host: SimHost): Promise<boolean> {
     const peers = this.world.running.filter(({ side }) => side === host.side);
     const giver = peers.find(
-      (it) => it.worker !== host.worker && it.process.isReady && !it.process.parts.ownName.refusal,
+      (it) => it.worker !== host.worker && it.process.isReady && !it.process.parts.ownName.writeRefusalError,
     );
     const isOutranked = peers.some((it) => it.worker === host.worker && it.index < host.index);
     if (giver === undefined || host.process?.hasSynced !== true || isOutranked) return false;
@@ -263,10 +263,10 @@ export class HostHistory {
     const own = this.truth.machines.filter(({ host }) => host.worker === worker);
     const isDone = await this.#operate(async (lifeCycle) => {
       lifeCycle.assertKnown(worker);
-      if (verb === "drain") return lifeCycle.order(worker, "drain", undefined);
+      if (verb === "drain") return lifeCycle.setAdminState(worker, "drain", undefined);
       if (verb === "remove") return lifeCycle.remove(worker);
       assert(verb === "adopt" || verb === "resume", `${verb} is a step`);
-      if (verb === "adopt") await lifeCycle.adopt(worker);
+      if (verb === "adopt") await lifeCycle.requestAdoption(worker);
       return lifeCycle.resume(worker);
     });
     // The operator answers for what these orders do to rows.
@@ -309,13 +309,13 @@ export class HostHistory {
     for (const host of this.world.running) {
       const { process, worker } = host;
       if (!process.isReady) continue;
-      const { refusal } = process.parts.ownName;
+      const { writeRefusalError: refusal } = process.parts.ownName;
       if (refusal !== undefined && !this.truth.wasReady.has(host) && !this.truth.copied.has(worker))
         this.invariants.violated("ready", `${host.id} became ready, and refuses writes: ${refusal.message}`);
       this.truth.wasReady.add(host);
       if (refusal !== undefined) continue;
       if (this.#booted.delete(host))
-        process.parts.lifeCycle.lift(worker, ["shutdown"]).catch(() => this.#booted.add(host));
+        process.parts.lifeCycle.clearAdminState(worker, ["shutdown"]).catch(() => this.#booted.add(host));
       for (const machine of [...this.#unwritten].filter((it) => it.host === host && it.status !== "void")) {
         this.#unwritten.delete(machine);
         void process.write(writeOf(machine, worker)).then((outcome) => outcome.ok && (machine.status = "written"));

@@ -4,7 +4,7 @@ import { AppError, type Now, type Rng, type Write, type WriteOutcome } from "@pa
 import { defaultEndpointRules, listMachines } from "@patina/endpoints";
 import { type FindingName, severityOf } from "@patina/health";
 import type { Member } from "@patina/membership";
-import { type HostAgent, SCHEMA_FILES, type RouterReports, WorkerParts } from "@patina/regional/hosts";
+import { type HostAgent, SCHEMA_FILES, type RouterReports, WorkerTracking } from "@patina/regional/hosts";
 import { type AgentEvent, defaultAgentConfig, type NodeInput, SingleThread } from "@patina/replication";
 import { ReplicatedDatabase } from "@patina/database";
 import { SIM_CLUSTER } from "../cluster.js";
@@ -47,13 +47,13 @@ class FillingStore extends ReplicatedDatabase {
 export class HostProcess implements HostAgent {
   readonly database: FillingStore;
   readonly agent: SingleThread;
-  readonly parts: WorkerParts;
+  readonly parts: WorkerTracking;
   readonly nodeId: string;
   readonly now: () => Now;
   readonly deadAtLastStop: ReadonlySet<string>;
   readonly credentials = {};
   readonly log = QUIET;
-  readonly events = { done: async (): Promise<void> => undefined };
+  readonly events = { recordDone: async (): Promise<void> => undefined };
   readonly #options: HostProcessOptions;
   readonly #listeners: ((event: AgentEvent) => void)[] = [];
   readonly #faults = new Map<FindingName, () => string | undefined>();
@@ -82,8 +82,8 @@ export class HostProcess implements HostAgent {
     const self = { nodeId, boot: now().wallMs, address, meta: { api: address } };
     const [database, config] = [this.database, defaultAgentConfig];
     this.agent = new SingleThread({ cluster, self, seeds, remembered, database, config, rng: rng.fork() });
-    const silent = { read: () => disk.silent, keep: (nodes: readonly string[]) => void (disk.silent = nodes) };
-    this.parts = new WorkerParts(this, { addressColumn: "address", routerReports: witness, silent });
+    const silent = { read: () => disk.silent, save: (nodes: readonly string[]) => void (disk.silent = nodes) };
+    this.parts = new WorkerTracking(this, { addressColumn: "address", routerReports: witness, silent });
   }
 
   get hasSynced(): boolean {
@@ -110,7 +110,11 @@ export class HostProcess implements HostAgent {
   passing(): string[] {
     const rows = this.database.read("SELECT id, worker, state, address FROM machines ORDER BY id");
     const instances = rows.map(([id, worker, state, address]) => ({ id, worker, state, address }));
-    const region = { region: SIM_CLUSTER.name, instances, ...this.parts.availability.about(instances, ["worker"]) };
+    const region = {
+      region: SIM_CLUSTER.name,
+      instances,
+      ...this.parts.availability.reasonsToAvoid(instances, ["worker"]),
+    };
     return listMachines([region], defaultEndpointRules).flatMap(({ id, health, isStarted }) =>
       isStarted && health === "passing" ? id : [],
     );

@@ -26,7 +26,7 @@ async function after(steps: string, at: string, options: HistoryOptions = {}): P
     const { process } = history.host(at);
     if (process === undefined) throw new Error(`${at} does not run`);
     const rows = process.database.read("SELECT id FROM machines ORDER BY id").map(([id]) => String(id));
-    const [problems, refusal] = [process.problems(), process.parts.ownName.refusal?.code];
+    const [problems, refusal] = [process.problems(), process.parts.ownName.writeRefusalError?.code];
     const removed = history.world.hosts.flatMap(({ id, worker }) =>
       process.parts.availability.isAutoRemoved(worker) ? id : [],
     );

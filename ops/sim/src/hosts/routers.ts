@@ -46,7 +46,7 @@ export class SimRouters {
       const byRight = heard.filter(({ process }) => !process.isMinority);
       for (const { address } of byRight.length > 0 ? byRight : heard.slice(0, 1)) {
         router.publisher = address;
-        router.publishers.note(SIM_CLUSTER.name, address, nowMs, this.areLinked || this.all.length === 1);
+        router.publishers.recordHeartbeat(SIM_CLUSTER.name, address, nowMs, this.areLinked || this.all.length === 1);
       }
     }
   }
@@ -68,7 +68,7 @@ export class SimWitness implements RouterReports {
     return this.#others.isUndivided(this.#nowMs());
   }
 
-  roll(): Roll | undefined {
+  recentlySeenAgents(): Roll | undefined {
     this.#isWanted = true;
     return this.#rolls.at(this.#nowMs());
   }

@@ -221,16 +221,16 @@ export class Witness implements DatabasePort {
   get deletions(): DatabasePort["deletions"] {
     const { deletions } = this.#database;
     return {
-      noteStable: (heads, before, beforeIfMany, settled) => {
+      startPurge: (heads, before, beforeIfMany, settled) => {
         this.#report.tookPath("a version was known to be everywhere");
         this.#report.mayForget({ before: beforeIfMany, holdings: this.holdings(), copies: this.members.copies() });
-        deletions.noteStable(heads, before, beforeIfMany, settled);
+        deletions.startPurge(heads, before, beforeIfMany, settled);
       },
-      forgotten: () => deletions.forgotten(),
+      latestPurgedVersions: () => deletions.latestPurgedVersions(),
       get horizon() {
         return deletions.horizon;
       },
-      settled: () => deletions.settled(),
+      versionsHeldAtPurge: () => deletions.versionsHeldAtPurge(),
       areMany: () => deletions.areMany(),
       pause: () => deletions.pause(),
       noteCaughtUp: () => {

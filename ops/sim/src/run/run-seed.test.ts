@@ -116,12 +116,12 @@ const forgetsTooSoon: WrapStore = (database) => {
     makeDurable: () => {
       database.makeDurable();
       const heads = new Map([...database.holdings()].map(([origin, { head }]) => [origin, head]));
-      deletions.noteStable(heads, database.highWater() + 1n, database.highWater() + 1n);
+      deletions.startPurge(heads, database.highWater() + 1n, database.highWater() + 1n);
     },
     deletions: {
-      noteStable: (heads, before, beforeIfMany) => deletions.noteStable(heads, before, beforeIfMany),
-      forgotten: () => new Map(),
-      settled: () => deletions.settled(),
+      startPurge: (heads, before, beforeIfMany) => deletions.startPurge(heads, before, beforeIfMany),
+      latestPurgedVersions: () => new Map(),
+      versionsHeldAtPurge: () => deletions.versionsHeldAtPurge(),
       areMany: () => deletions.areMany(),
       pause: () => deletions.pause(),
       noteCaughtUp: () => deletions.noteCaughtUp(),

@@ -1,5 +1,5 @@
 /** Demotion in a region of more than 64 members, where most agents hear of a member's lag only from others. */
-import { Confirmation } from "@patina/endpoints";
+import { UnconfirmedWorkerDetector } from "@patina/endpoints";
 import { idOf } from "@patina/replication/testing";
 import { expect, test } from "vitest";
 import { LargeCluster } from "./large-cluster.js";
@@ -10,7 +10,7 @@ const ALL = Array.from({ length: NODES }, (_, index) => index);
 /** Holds the frames that member 0 sends. Returns how many of the others demote any worker, after each second. */
 function demotersOf(heldSeconds: number, thenSeconds: number): number[] {
   const cluster = new LargeCluster({ nodes: NODES, deadShare: 0, stallProbability: 0, seed: 1 });
-  const confirmations = ALL.map(() => new Confirmation());
+  const confirmations = ALL.map(() => new UnconfirmedWorkerDetector());
   const demotes = (index: number): boolean => {
     const { late, staleSinceMs } = cluster.freshnessAt(index);
     const peers = ALL.filter((it) => it !== index)

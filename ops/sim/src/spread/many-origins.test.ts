@@ -60,12 +60,12 @@ test("a row of a snapshot takes the same bytes: only the first piece names the o
 test("deletions are still forgotten among many origins, in rounds that are rarer by as much", () => {
   const stores = [open(1, 5000), open(2, 5000)] as const;
   const net = netOf(stores, defaultAgentConfig);
-  const noteStable = vi.spyOn(stores[0].deletions, "noteStable");
+  const startPurge = vi.spyOn(stores[0].deletions, "startPurge");
   for (let n = 0; n < 120; n++) {
     net.put(1, n, "row", String(n));
     net.run(1000);
   }
-  const rounds = noteStable.mock.calls.length;
+  const rounds = startPurge.mock.calls.length;
   expect(rounds).toBeGreaterThanOrEqual(2);
   expect(rounds).toBeLessThanOrEqual(120_000 / (5000 * defaultAgentConfig.restPerOriginMs));
 });

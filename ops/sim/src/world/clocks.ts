@@ -36,7 +36,7 @@ export class Clocks {
   start(node: number, nowMs: number): void {
     const host = this.#hostNow(node, nowMs);
     const clock = new TrustedClock(host, TOLERANCE_MS);
-    clock.limitTo(EPOCH_MS + (this.#processes.get(node)?.askedMs ?? 0) + UNWITNESSED_MS, host);
+    clock.capTimestampsAt(EPOCH_MS + (this.#processes.get(node)?.askedMs ?? 0) + UNWITNESSED_MS, host);
     this.#processes.set(node, { clock, askedMs: -Infinity });
   }
 

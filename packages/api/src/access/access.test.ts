@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { asAppError } from "@patina/base";
 import { Guard, type GuardOptions } from "./guard.js";
 import { ANONYMOUS } from "./identify.js";
-import { foreignProblem, isSafeName, nameIn } from "./origin.js";
+import { originOrHostProblem, isSafeName, nameIn } from "./origin.js";
 import { UnfitCallers } from "./refusals.js";
 import type { StoredToken } from "./token-check.js";
 import type { ApiRequest } from "./api-request.js";
@@ -13,7 +13,7 @@ import { hashOf } from "./token-text.js";
 describe("a request from a browser", () => {
   const isOurs = (name: string): boolean => isSafeName(name) || name === "worker-1.internal";
   const refused = (host: string, more: { origin?: string; userAgent?: string } = {}, isStrict = true): boolean =>
-    foreignProblem({ host, origin: undefined, userAgent: undefined, ...more }, isOurs, isStrict) !== undefined;
+    originOrHostProblem({ host, origin: undefined, userAgent: undefined, ...more }, isOurs, isStrict) !== undefined;
 
   test.each(["127.0.0.1:8080", "[::1]:8080", "10.0.0.7", "localhost:80", "a.localhost", "Worker-1.internal:8080"])(
     "may call the agent %s",

@@ -13,7 +13,7 @@
 import { type AppError, ERRORS, type Now } from "@patina/base";
 import { ANONYMOUS, Identifier } from "./identify.js";
 import { FailureLimiter, UnfitCallers } from "./refusals.js";
-import { type Lease, leaseOn } from "./lease.js";
+import { type AdmittedRequest, createAdmittedRequest } from "./lease.js";
 import { claimSlot } from "./socket-slots.js";
 import { type Caller, mayCall, type Need } from "../rights.js";
 import { listenerFullError, permissionError, rateLimitError } from "./access-errors.js";
@@ -74,9 +74,9 @@ export class Guard {
    * - `credential-missing`, `credential-refused` or `right-missing`, under `enforce`.
    * - `too-many`, after many rejections of one address, or if no connection slot is free.
    */
-  async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
+  async admit(request: ApiRequest, access: RequestedAccess): Promise<AdmittedRequest> {
     const { mode } = this.#options;
-    if (access.route !== "GET /readyz") this.assertServes();
+    if (access.route !== "GET /readyz") this.throwIfAgentRevoked();
     // A browser must always use a known host name or an IP address. Other clients must do so only under `enforce`.
     const whoNeedsKnownHost = mode === "enforce" ? "all-clients" : "browsers-only";
     const originRefusal = this.#hostCheck.refusal(request, whoNeedsKnownHost);
@@ -97,7 +97,7 @@ export class Guard {
   }
 
   /** Throws `agent-unreachable` if this agent's host has been revoked. */
-  assertServes(): void {
+  throwIfAgentRevoked(): void {
     const shutOut = this.#options.shutOut?.();
     if (shutOut !== undefined) throw shutOut;
   }
@@ -106,7 +106,7 @@ export class Guard {
    * Returns true if a fast, synchronous check shows that the request may look up every app. The connection then gets a
    * slot, as in `admit`. False is not a rejection: the listener must then call `admit` for the full check.
    */
-  isReader(request: ApiRequest): boolean {
+  tryAdmitLookup(request: ApiRequest): boolean {
     const { origin, socket, from } = request;
     const isFromWebPage = origin !== undefined;
     if (isFromWebPage) return false;
@@ -140,7 +140,7 @@ export class Guard {
    * Creates the lease of an admitted request, after claiming one of the listener's limited connection slots. Throws
    * `too-many` if no slot is free.
    */
-  #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
+  #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): AdmittedRequest {
     const { socket, held: response, from, operation } = request;
     // Permissions apply under `enforce`, and also at a listener that requires credentials in every mode (`isStrict`).
     // Such a listener rejects unauthorised callers itself, by checking the lease.
@@ -168,7 +168,13 @@ export class Guard {
     // Where permissions apply, only this cluster's agents and administrators may read secrets.
     const isPrivileged = caller.isMember || caller.level === "operate";
     const mayReadSecrets = !permissionsApply || isPrivileged;
-    return leaseOn(response, { caller, share, mayReadSecrets, from: from?.replace(IPV4_MAPPED_PREFIX, ""), operation });
+    return createAdmittedRequest(response, {
+      caller,
+      share,
+      mayReadSecrets,
+      from: from?.replace(IPV4_MAPPED_PREFIX, ""),
+      operation,
+    });
   }
 
   #listAsUnfit(request: ApiRequest, caller: Caller, access: RequestedAccess, refusal: AppError): void {
@@ -185,7 +191,7 @@ export class Guard {
    */
   #recordRejection(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
     const { now, onRefused } = this.#options;
-    const waitMs = this.#failures.count(request.from ?? "this host", now().monotonicMs);
+    const waitMs = this.#failures.recordFailure(request.from ?? "this host", now().monotonicMs);
     const isRateLimited = waitMs !== undefined;
     const error = isRateLimited ? rateLimitError(waitMs) : refusal;
     onRefused(error.code);

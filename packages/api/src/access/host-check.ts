@@ -6,7 +6,7 @@
  */
 import { AppError } from "@patina/base";
 import { type ApiRequest, IPV4_MAPPED_PREFIX } from "./api-request.js";
-import { type Addressed, foreignProblem, isSafeName, nameIn } from "./origin.js";
+import { type Addressed, originOrHostProblem, isSafeName, nameIn } from "./origin.js";
 
 /** Whose `Host` header must name this agent. The `Origin` header is checked in both cases. */
 type HostRule = "all-clients" | "browsers-only";
@@ -30,7 +30,7 @@ export class HostCheck {
   /** Like `refusal`, but returns only the reason. Any IP address, and `localhost`, count as names of this agent. */
   problem(request: Addressed, rule: HostRule): string | undefined {
     const isAcceptedName = (name: string): boolean => isSafeName(name) || this.#agent.names.has(name);
-    return foreignProblem(request, isAcceptedName, rule === "all-clients");
+    return originOrHostProblem(request, isAcceptedName, rule === "all-clients");
   }
 
   /**

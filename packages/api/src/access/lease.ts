@@ -11,7 +11,7 @@ export interface RequestHandle {
   once(event: "close", listener: () => void): unknown;
 }
 
-export interface Lease {
+export interface AdmittedRequest {
   readonly caller: Caller;
   /** The key under which the caller's use of shared limits is counted: its credential's id, or else its address. */
   readonly share: string;
@@ -29,7 +29,10 @@ export interface Lease {
  * Creates a lease. Its signal is created lazily, because most requests never use it, and creating one takes longer than
  * admitting a request.
  */
-export function leaseOn(handle: RequestHandle | undefined, terms: Omit<Lease, "signal">): Lease {
+export function createAdmittedRequest(
+  handle: RequestHandle | undefined,
+  terms: Omit<AdmittedRequest, "signal">,
+): AdmittedRequest {
   let cachedController: AbortController | undefined;
   return {
     ...terms,

@@ -1,7 +1,7 @@
 /**
  * The Hono middleware that authorises every API request before its route runs. It looks up the permission (`right`) in
  * the route's declaration, and asks the guard to admit the request. The resulting _lease_, which identifies the caller,
- * is stored in the request's context, where routes read it with `leaseOf`.
+ * is stored in the request's context, where routes read it with `admittedRequestOf`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { matchesApp, must } from "@patina/base";
@@ -12,7 +12,7 @@ import { declarationOf } from "../serve.js";
 import { rightMissing } from "./access-errors.js";
 import type { Guard } from "./guard.js";
 import { ANONYMOUS } from "./identify.js";
-import { type Lease, leaseOn } from "./lease.js";
+import { type AdmittedRequest, createAdmittedRequest } from "./lease.js";
 import { apiRequestOf } from "./node-request.js";
 import { type Caller, type Level, mayCall } from "../rights.js";
 
@@ -50,9 +50,9 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
     // A region signs each request with which it publishes its apps to the global index. That signature replaces the
     // usual credential, so the guard only checks that this agent has not been revoked itself.
     if (isSigned === true) {
-      guard.assertServes();
+      guard.throwIfAgentRevoked();
       const share = await must(checkSigned, `a check of ${route}`)(c);
-      c.set(LEASE_KEY, leaseOn(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
+      c.set(LEASE_KEY, createAdmittedRequest(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
       return next();
     }
     const request = apiRequestOf(incoming, anonymous, outgoing);
@@ -91,8 +91,8 @@ function appParameter(c: Context): string | undefined {
 }
 
 /** Returns the request's lease. If the API has no guard, every request gets an anonymous, unrestricted lease. */
-export function leaseOf(c: Context): Lease {
-  const lease = c.get(LEASE_KEY) as Lease | undefined;
+export function admittedRequestOf(c: Context): AdmittedRequest {
+  const lease = c.get(LEASE_KEY) as AdmittedRequest | undefined;
   return lease ?? { caller: ANONYMOUS, share: "", mayReadSecrets: true, signal: c.req.raw.signal };
 }
 
@@ -100,13 +100,13 @@ export function leaseOf(c: Context): Lease {
  * Throws `right-missing` if the caller's token is limited to other apps. The middleware can check only an app that the
  * path names. A route that finds the app elsewhere, for example in a row, declares `checksApps` and calls this.
  */
-export function assertOwnApp(caller: Caller, app: string | undefined): void {
+export function assertMayAccessApp(caller: Caller, app: string | undefined): void {
   if (caller.apps !== undefined && !matchesApp(caller.apps, app))
     throw rightMissing(caller, { right: "discover", app });
 }
 
 /** Adds a detail, such as a new token's id, to the request's line in the audit log. */
-export function audit(c: Context, detail: string): void {
+export function setAuditDetail(c: Context, detail: string): void {
   c.set(AUDIT_DETAIL_KEY, detail);
 }
 

@@ -16,7 +16,7 @@ export interface Addressed {
  * names. Without `isStrict`, clients other than browsers may use any name, because only browsers resolve names that an
  * attacker has chosen.
  */
-export function foreignProblem(
+export function originOrHostProblem(
   { host, origin, userAgent = "" }: Addressed,
   isOurs: (name: string) => boolean,
   isStrict: boolean,

@@ -21,7 +21,7 @@ export class FailureLimiter {
   readonly #counts = new Map<string, { readonly sinceMs: number; readonly failures: number }>();
 
   /** Counts a failure. Returns how long the address has to wait, in ms, if it had too many. */
-  count(address: string, nowMs: number): number | undefined {
+  recordFailure(address: string, nowMs: number): number | undefined {
     const previous = this.#counts.get(address);
     const isRecent = previous !== undefined && nowMs - previous.sinceMs < WINDOW_MS;
     const updated = isRecent ? { ...previous, failures: previous.failures + 1 } : { sinceMs: nowMs, failures: 1 };

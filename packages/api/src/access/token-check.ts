@@ -6,7 +6,7 @@
  * but keeps her token valid by "taking it over".
  */
 import { createHash } from "node:crypto";
-import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, takeoverOf, tokenId } from "@patina/security";
+import { type AuthoritiesOf, extensionOf, type Grant, verifyGrant, takeoverOf, tokenId } from "@patina/security";
 import { parseScope } from "../rights.js";
 
 /** Records who created a token. Tokens of earlier releases have no such record. */
@@ -74,7 +74,7 @@ export interface CheckedToken {
    */
   readonly problem: () => string | undefined;
   /** Like `problem`, but ignores the expiry, and so reports only what an extension would not fix. */
-  readonly defect: () => string | undefined;
+  readonly problemIgnoringExpiry: () => string | undefined;
 }
 
 /** An expiry time in Unix milliseconds. `signers` has the id of the certificate that signed that time, if any. */
@@ -89,7 +89,7 @@ export interface Term {
  */
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
   const { isRevoked, wallMs } = rules;
-  const isSignatureNeeded = needsGrant(stored, rules);
+  const isSignatureNeeded = needsOperatorSignature(stored, rules);
   const creationSigner = verifyCreationSignature(stored, rules);
 
   // Three events can set the token's expiry and signers. The first is its creation by Alice.
@@ -97,7 +97,13 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   // The second is a takeover. Bob replaces Alice as the signer, so that revoking Alice leaves the token valid.
   const beforeExtension = termAfterTakeover(stored, rules) ?? atCreation;
   // The third is an extension, which postpones the expiry and may add a second signer.
-  const afterExtension = termOf(stored.id, beforeExtension.endMs, stored.extension, isSignatureNeeded, rules);
+  const afterExtension = expiryAfterExtension(
+    stored.id,
+    beforeExtension.endMs,
+    stored.extension,
+    isSignatureNeeded,
+    rules,
+  );
   const { endMs } = afterExtension;
 
   // Count the signers as issuers too. A member could delete Alice from the row's `issuers` to hide the token from her
@@ -117,18 +123,18 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   };
   const problem = (): string | undefined =>
     wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect();
-  return { ids, endMs, problem, defect };
+  return { ids, endMs, problem, problemIgnoringExpiry: defect };
 }
 
-export function needsGrant({ right }: StoredToken, { needsGrants }: TokenRules): boolean {
+export function needsOperatorSignature({ right }: StoredToken, { needsGrants }: TokenRules): boolean {
   return needsGrants === true && parseScope(right).right === "operate";
 }
 
 /** Returns the operator who signed the token at its creation, or why the token has no valid signature. */
-function verifyCreationSignature(stored: StoredToken, rules: TokenRules): ReturnType<typeof grantedBy> {
+function verifyCreationSignature(stored: StoredToken, rules: TokenRules): ReturnType<typeof verifyGrant> {
   const grant = stored.origin?.grant;
   if (grant === undefined) return { refused: "it has none" };
-  return grantedBy(grant, stored, rules.cluster, rules.authoritiesOf, rules.wallMs());
+  return verifyGrant(grant, stored, rules.cluster, rules.authoritiesOf, rules.wallMs());
 }
 
 /** Returns the hash that stands for a token's text in data that an operator signs. The hash grants no access. */
@@ -140,7 +146,7 @@ export function fingerprintOf({ hash }: StoredToken): string {
  * Returns the term that results from extending the expiry time `endMs`. An extension is ignored if it does not postpone
  * the expiry, or if it lacks a required, valid signature. The returned `signers` has at most the extension's signer.
  */
-export function termOf(
+export function expiryAfterExtension(
   id: string,
   endMs: number,
   extension: Extension | undefined,
@@ -153,7 +159,7 @@ export function termOf(
   if (!needsSignature) return { endMs: expiresMs, signers: [] };
   if (!grant) return unchanged;
   const signedData = extensionOf(id, expiresMs);
-  const signer = grantedBy(grant, signedData, cluster, authoritiesOf, wallMs());
+  const signer = verifyGrant(grant, signedData, cluster, authoritiesOf, wallMs());
   return "refused" in signer ? unchanged : { endMs: expiresMs, signers: [signer.id] };
 }
 
@@ -162,6 +168,6 @@ function termAfterTakeover(stored: StoredToken, { cluster, authoritiesOf, wallMs
   const takeover = stored.origin?.keeper;
   if (takeover === undefined) return undefined;
   const signedData = takeoverOf(stored.id, fingerprintOf(stored), takeover.expiresMs);
-  const signer = grantedBy(takeover, signedData, cluster, authoritiesOf, wallMs());
+  const signer = verifyGrant(takeover, signedData, cluster, authoritiesOf, wallMs());
   return "refused" in signer ? undefined : { endMs: takeover.expiresMs, signers: [signer.id] };
 }

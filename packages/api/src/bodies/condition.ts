@@ -32,7 +32,7 @@ export function conditionOf(c: Context): RowCondition | undefined {
  * Call this for a request with several objects. It throws `bad-request` if the condition has a tag, because a tag
  * belongs to one object.
  */
-export function refuseTagsOfMany(condition: RowCondition | undefined): void {
+export function assertNoEtagCondition(condition: RowCondition | undefined): void {
   if (condition?.kind !== "at") return;
   throw new AppError("bad-request", "If-Match with a tag applies to one object, and the request has several", {
     hint: "Send objects with a version one by one. If-Match: * and If-None-Match: * may be sent with any number.",

@@ -35,11 +35,11 @@ export const INNER_LISTS: ListLimit = { ...ANY_LIST, appliesAt: (depth) => depth
 
 /** Reads the request's body. Throws `bad-request` unless it matches the route. */
 export async function bodyOf<R extends Route>(c: Context, route: R): Promise<Body<R>> {
-  return checked(route, await jsonBody(c, ANY_LIST));
+  return validateBody(route, await jsonBody(c, ANY_LIST));
 }
 
 /** Returns the validated value. Throws `bad-request` if it does not match the route's body schema. */
-export function checked<R extends Route>(route: R, value: unknown): Body<R> {
+export function validateBody<R extends Route>(route: R, value: unknown): Body<R> {
   const parsed = must(route.body, `a body of ${route.at}`)().safeParse(value);
   if (parsed.success) return parsed.data as Body<R>;
   throw mismatch(route, parsed.error);
@@ -48,10 +48,10 @@ export function checked<R extends Route>(route: R, value: unknown): Body<R> {
 type ListRoute<Item> = Omit<Route, "body"> & { readonly body: () => z.ZodType<Item[]> };
 
 /**
- * Like `checked`, for a route that takes one item or a list of any length. The error describes only the first wrong
+ * Like `validateBody`, for a route that takes one item or a list of any length. The error describes only the first wrong
  * item.
  */
-export function checkedItems<Item>(route: ListRoute<Item>, value: unknown): Item[] {
+export function validateBodyItems<Item>(route: ListRoute<Item>, value: unknown): Item[] {
   const schema = route.body();
   const parts = Array.isArray(value) && value.length > 0 ? inParts(value) : [value];
   return parts.flatMap((part, partIndex) => {

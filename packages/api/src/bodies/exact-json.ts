@@ -12,7 +12,14 @@
  * Writing takes the same steps in reverse.
  */
 import { exactInteger, exactReal } from "@patina/base";
-import { assertShallow, endOfString, JSON_DEPTH_MAX, type ListLimit, PARTS_MAX, tooManyParts } from "./json-limits.js";
+import {
+  assertJsonWithinLimits,
+  endOfString,
+  JSON_DEPTH_MAX,
+  type ListLimit,
+  PARTS_MAX,
+  tooManyParts,
+} from "./json-limits.js";
 
 /**
  * A number that is kept as text, because neither a 64-bit integer nor a floating-point number represents it exactly.
@@ -44,7 +51,7 @@ const REALS_AND_LONG_INTEGERS = /-?(?:\d{1,15}[.eE]|\d{16})[\d.eE+-]*/g;
 /** Throws JSON.parse's own errors, and `bad-request` for a value that is nested too deeply or has too many parts. */
 export function parseExactly(text: string, lists?: ListLimit): unknown {
   // A text this short cannot be nested too deeply, so the scan is skipped.
-  if (text.length > JSON_DEPTH_MAX) assertShallow(text, lists);
+  if (text.length > JSON_DEPTH_MAX) assertJsonWithinLimits(text, lists);
   const rounded: unknown = JSON.parse(text);
   if (!MAYBE_ROUNDED.test(text)) return rounded;
   const marked = markNumbers(text, MAYBE_ROUNDED, isRounded);
@@ -56,7 +63,7 @@ export function parseExactly(text: string, lists?: ListLimit): unknown {
  * numbers become a `LongNumber`.
  */
 export function parseKeepingReals(text: string): unknown {
-  if (text.length > JSON_DEPTH_MAX) assertShallow(text);
+  if (text.length > JSON_DEPTH_MAX) assertJsonWithinLimits(text);
   const rounded: unknown = JSON.parse(text);
   const marked = markNumbers(text, HAS_REAL_OR_LONG_INTEGER, () => true);
   return marked === undefined ? rounded : unmark(JSON.parse(marked), (it) => new LongNumber(it));

@@ -1,5 +1,5 @@
 /**
- * Rejects JSON that would take too much memory to parse, such as a request body of a million `[]`. `assertShallow`
+ * Rejects JSON that would take too much memory to parse, such as a request body of a million `[]`. `assertJsonWithinLimits`
  * scans the text once, before `JSON.parse` sees it. It skips strings, and counts punctuation: a colon is a key, a comma
  * is a further value, and an opening bracket or brace is a list or an object. It does not check the syntax.
  */
@@ -28,7 +28,7 @@ export interface ListLimit {
 }
 
 /** Throws `bad-request` for a text that would take too much memory to parse. */
-export function assertShallow(text: string, lists?: ListLimit, valuesMax = Infinity): void {
+export function assertJsonWithinLimits(text: string, lists?: ListLimit, valuesMax = Infinity): void {
   /** The number of keys so far in the open object at each depth. */
   const keyCounts: number[] = [];
   /** The number of items so far in the open list at each depth. */

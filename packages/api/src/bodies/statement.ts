@@ -5,7 +5,7 @@
  */
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { API, type Body } from "@patina/contract";
-import { checked, mismatch } from "./declared-body.js";
+import { validateBody, mismatch } from "./declared-body.js";
 import { LongNumber, stringifyExactly } from "./exact-json.js";
 import type { ListLimit } from "./json-limits.js";
 
@@ -23,13 +23,13 @@ export const STATEMENT_LIST: ListLimit = {
 
 /** Throws `bad-request` unless the body is one statement. */
 export function parseStatement(body: unknown, parametersMax: number): Statement {
-  return toStatement(checked(API.query, body), parametersMax);
+  return toStatement(validateBody(API.query, body), parametersMax);
 }
 
 /** Throws `bad-request` unless the body is a list of at least one statement. */
 export function parseTransaction(body: unknown, parametersMax: number): Statement[] {
   // The statements are validated one at a time, because validating the whole list would describe every mistake in it.
-  const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : checked(API.transact, body);
+  const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : validateBody(API.transact, body);
   assertFewStatements(items.length);
   // With `typed`, each value is converted to the type of its target column, or rejected.
   return items.map((item, at) => ({ ...toStatement(statementAt(item, at), parametersMax), typed: true }));

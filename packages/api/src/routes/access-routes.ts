@@ -2,14 +2,14 @@
  * The API routes with which operators manage credentials. They create, list, extend and revoke API tokens, record the
  * join tokens with which hosts enrol, and revoke certificates and hosts. One more route lists the callers that enforced
  * access would reject. The daemon does the work behind the `…Port` interfaces; the routes format the responses, and
- * record each change in the cluster's event log (`events.done`). `audit` adds a detail to this agent's own audit
- * log, and `leaseOf(c)` says who is calling.
+ * record each change in the cluster's event log (`events.recordDone`). `setAuditDetail` adds a detail to this agent's own audit
+ * log, and `admittedRequestOf(c)` says who is calling.
  */
 import { AppError } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
 import { idInToken } from "../access/token-text.js";
-import { audit, leaseOf } from "../access/middleware.js";
+import { setAuditDetail, admittedRequestOf } from "../access/middleware.js";
 import { type CheckedToken, fingerprintOf, type StoredToken } from "../access/token-check.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { EventsPort } from "../events-port.js";
@@ -25,9 +25,13 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
   });
   serve(app, API.revoke, async (c) => {
     const { id, keep } = await bodyOf(c, API.revoke);
-    audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
-    const revokedTokens = await access.revoke(id, leaseOf(c).caller, keep);
-    await events.done(leaseOf(c), { action: "revoke", subject: id }, revocationDetail(id, revokedTokens, keep));
+    setAuditDetail(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
+    const revokedTokens = await access.revoke(id, admittedRequestOf(c).caller, keep);
+    await events.recordDone(
+      admittedRequestOf(c),
+      { action: "revoke", subject: id },
+      revocationDetail(id, revokedTokens, keep),
+    );
     return { revoked: id, tokens: revokedTokens.map((it) => tokenDocument(it, access.tokens.check(it))) };
   });
   serve(app, API.listCallers, () => {
@@ -48,19 +52,27 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     return { tokens: listed, join_tokens: joinTokens.list().map(joinTokenDocument) };
   });
   serve(app, API.createToken, async (c) => {
-    const { stored, token } = await tokens.create(await bodyOf(c, API.createToken), leaseOf(c).caller);
-    audit(c, `token ${stored.id} may ${stored.right}`);
+    const { stored, token } = await tokens.create(await bodyOf(c, API.createToken), admittedRequestOf(c).caller);
+    setAuditDetail(c, `token ${stored.id} may ${stored.right}`);
     const detail = `may ${stored.right} until ${new Date(stored.expiresMs).toISOString()}`;
-    await events.done(leaseOf(c), { action: "issue", subject: `token:${stored.id} ${stored.name}`.trim() }, detail);
+    await events.recordDone(
+      admittedRequestOf(c),
+      { action: "issue", subject: `token:${stored.id} ${stored.name}`.trim() },
+      detail,
+    );
     return { ...describeToken(stored), token };
   });
   serve(app, API.revokeToken, async (c) => {
     // The path may contain either a token's id or its full text.
     const idOrToken = c.req.param("id");
     const id = idInToken(idOrToken) ?? idOrToken;
-    const revokedTokens = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
+    const revokedTokens = await tokens.revoke(id, admittedRequestOf(c).caller, c.req.query("issued") === "keep");
     if (revokedTokens === undefined) throw unknownTokenError(id);
-    await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, revokedTokensText(revokedTokens));
+    await events.recordDone(
+      admittedRequestOf(c),
+      { action: "revoke", subject: `token:${id}` },
+      revokedTokensText(revokedTokens),
+    );
     return { revoked: id, tokens: revokedTokens.map(describeToken) };
   });
   serve(app, API.extendToken, async (c) => {
@@ -77,9 +89,9 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     } else {
       extended = describeToken(token);
     }
-    audit(c, `token ${id} lasts until ${extended.expires}`);
-    await events.done(
-      leaseOf(c),
+    setAuditDetail(c, `token ${id} lasts until ${extended.expires}`);
+    await events.recordDone(
+      admittedRequestOf(c),
       { action: "extend", subject: `token:${id} ${extended.name}`.trim() },
       `until ${extended.expires}`,
     );
@@ -87,10 +99,10 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
   });
   serve(app, API.recordJoinToken, async (c) => {
     const recorded = await joinTokens.record(await bodyOf(c, API.recordJoinToken));
-    audit(c, `join token ${recorded.id}`);
+    setAuditDetail(c, `join token ${recorded.id}`);
     const document = joinTokenDocument(recorded);
-    await events.done(
-      leaseOf(c),
+    await events.recordDone(
+      admittedRequestOf(c),
       { action: "issue", subject: `token:${recorded.id}` },
       `may join from ${recorded.networks.join(", ") || "any address"} until ${document.expires}`,
     );

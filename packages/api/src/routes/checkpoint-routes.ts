@@ -23,7 +23,9 @@ export function addCheckpointRoutes(
   // Notes are the members' own records of their checkpoints. `waitingMs` says how far the backup is behind.
   serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes(), waitingMs: checkpoints.waitingMs() }));
   // Counts the rows that have changed since a checkpoint.
-  serve(app, API.countBeyondCheckpoint, async (c) => ({ rows: await checkpoints.beyond(c.req.param("id")) }));
+  serve(app, API.countBeyondCheckpoint, async (c) => ({
+    rows: await checkpoints.countRowsChangedSince(c.req.param("id")),
+  }));
   // Writes a small object. A caller that then finds the object knows that it uses the same store as this agent.
   serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
   serve(app, API.getPendingRestore, async () => ({ pending: (await generations?.pending()) ?? null }));

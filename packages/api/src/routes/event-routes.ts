@@ -6,7 +6,7 @@
 import { AppError, readTime } from "@patina/base";
 import { API, EVENTS_PAGE } from "@patina/contract";
 import type { Hono } from "hono";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { EventsPort } from "../events-port.js";
 import { serve } from "../serve.js";
@@ -19,7 +19,7 @@ export function addEventRoutes(app: Hono, events: EventsPort, wallMs: () => numb
   serve(app, API.reportEvent, async (c) => {
     const { outcome, detail, ...reported } = await bodyOf(c, API.reportEvent);
     // A report without an outcome marks the start of the operation.
-    return { id: await events.report(leaseOf(c), reported, outcome && { outcome, detail }) };
+    return { id: await events.report(admittedRequestOf(c), reported, outcome && { outcome, detail }) };
   });
 }
 

@@ -6,8 +6,8 @@
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
-import { leaseOf } from "../access/middleware.js";
-import { checkedItems, INNER_LISTS } from "../bodies/declared-body.js";
+import { admittedRequestOf } from "../access/middleware.js";
+import { validateBodyItems, INNER_LISTS } from "../bodies/declared-body.js";
 import { jsonBody } from "../bodies/json-body.js";
 import type { AgentPort, OwnersPort } from "../ports.js";
 import { toSqlValue } from "../bodies/statement.js";
@@ -17,12 +17,12 @@ type RequestedHandoff = Body<typeof API.handOff>[number];
 
 export function addHandoffRoutes(
   app: Hono,
-  agent: Pick<AgentPort, "origin" | "write"> & { readonly events: Pick<AgentPort["events"], "count"> },
+  agent: Pick<AgentPort, "origin" | "write"> & { readonly events: Pick<AgentPort["events"], "recordRowCount"> },
   owners: OwnersPort,
 ): void {
   serve(app, API.listHandoffs, () => conflictReport(owners));
   serve(app, API.handOff, async (c) => {
-    const handoffs = checkedItems(API.handOff, await jsonBody(c, INNER_LISTS)).map(toHandoff);
+    const handoffs = validateBodyItems(API.handOff, await jsonBody(c, INNER_LISTS)).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
     const rows = outcome.rows.map(({ table, key }) => {
@@ -34,8 +34,8 @@ export function addHandoffRoutes(
     for (const table of claimedTables) {
       const claimed = rows.filter((row) => row.table === table && row.owner === owners.worker);
       if (claimed.length === 0) continue;
-      const requester = leaseOf(c);
-      await agent.events.count(requester, { action: "claim", subject: table }, claimed.length);
+      const requester = admittedRequestOf(c);
+      await agent.events.recordRowCount(requester, { action: "claim", subject: table }, claimed.length);
     }
     // `actor_id` identifies this agent's database, and `version` is the transaction's number there, if rows changed.
     return { rows, version: outcome.change?.version ?? null, actor_id: agent.origin };

@@ -7,8 +7,8 @@
 import { AppError, hlcToMs } from "@patina/base";
 import { API, QUARANTINE_PAGE } from "@patina/contract";
 import type { Context, Hono } from "hono";
-import { leaseOf } from "../access/middleware.js";
-import { bodyOf, checked } from "../bodies/declared-body.js";
+import { admittedRequestOf } from "../access/middleware.js";
+import { bodyOf, validateBody } from "../bodies/declared-body.js";
 import type { EventsPort } from "../events-port.js";
 import type { IntegrityPort } from "../ports.js";
 import { serve } from "../serve.js";
@@ -28,14 +28,14 @@ export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: 
     const change = await bodyOf(c, API.discardQuarantined);
     const event = { action: "discard", subject: `change ${change.origin.slice(0, 8)} ${change.version}` };
     const discarded = integrity.discardQuarantined(change);
-    if (discarded) await events.done(leaseOf(c), event);
+    if (discarded) await events.recordDone(admittedRequestOf(c), event);
     return { discarded };
   });
   serve(app, API.scrub, async () => ({ findings: await integrity.scrub() }));
   serve(app, API.getBucket, async (c) => {
     // The path's parameters have the same constraints as the body of a repair, so that route's schema validates them.
     const pathParameters = { table: c.req.param("table"), bucket: Number(c.req.param("bucket")) };
-    const { table, bucket } = checked(API.repairBucket, pathParameters);
+    const { table, bucket } = validateBody(API.repairBucket, pathParameters);
     return await integrity.bucket(table, bucket);
   });
   serve(app, API.repairBucket, async (c) => {

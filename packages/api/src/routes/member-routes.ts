@@ -9,7 +9,7 @@ import { AppError, isUpFor, type NodeId } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Member } from "@patina/membership";
 import type { Hono } from "hono";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { AgentPort } from "../ports.js";
 import { serve } from "../serve.js";
@@ -55,14 +55,14 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
         hint: "Stop it first: only a stopped member can be evicted.",
       });
     }
-    const write = agent.eviction(node);
+    const write = agent.planEviction(node);
     if (write === undefined) {
       throw new AppError("member-unknown", `there is no member ${node} to evict`, {
         hint: "It may be evicted already: `patina members` shows that.",
       });
     }
     const subject = agent.enlisted().find(({ nodeId }) => nodeId === node)?.worker ?? `node ${node}`;
-    await agent.events.during(leaseOf(c), { action: "evict", subject }, async () => {
+    await agent.events.runAndRecord(admittedRequestOf(c), { action: "evict", subject }, async () => {
       const outcome = await agent.write({ kind: "rows", rows: [write] });
       if (!outcome.ok) throw outcome.error;
     });
@@ -77,7 +77,7 @@ function stoppedNodes(members: readonly Member[]): NodeId[] {
 
 /** `eviction` only prepares a write, and returns undefined for a node that is not on the roster. */
 function isOnRoster(agent: AgentPort, node: NodeId): boolean {
-  return agent.eviction(node) !== undefined;
+  return agent.planEviction(node) !== undefined;
 }
 
 /** In the global tier, the roster's `worker` field holds the router's name. */

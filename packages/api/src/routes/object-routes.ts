@@ -9,10 +9,10 @@ import { AppError, type RowWrite, valueToJson } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Context, Hono } from "hono";
 import { rightMissing } from "../access/access-errors.js";
-import { assertOwnApp, leaseOf } from "../access/middleware.js";
+import { assertMayAccessApp, admittedRequestOf } from "../access/middleware.js";
 import type { BulkLimits } from "../bodies/bulk-limits.js";
-import { conditionOf, etagOf, refuseTagsOfMany } from "../bodies/condition.js";
-import { checkedItems } from "../bodies/declared-body.js";
+import { conditionOf, etagOf, assertNoEtagCondition } from "../bodies/condition.js";
+import { validateBodyItems } from "../bodies/declared-body.js";
 import { jsonBody } from "../bodies/json-body.js";
 import { toValues } from "../bodies/object-line.js";
 import type { AgentPort } from "../ports.js";
@@ -61,12 +61,13 @@ function refuseEngineTable(table: string): void {
 
 function readObject(c: Context, agent: ObjectsPort): GivenAnswer<typeof API.getObject> {
   const table = c.req.param("table") ?? "";
-  if (table === TOKENS_TABLE && !leaseOf(c).mayReadSecrets) throw rightMissing(leaseOf(c).caller, { right: "operate" });
+  if (table === TOKENS_TABLE && !admittedRequestOf(c).mayReadSecrets)
+    throw rightMissing(admittedRequestOf(c).caller, { right: "operate" });
   const found = agent.object(table, c.req.query());
   if (found === undefined) {
     throw new AppError("row-absent", `${table} has no object with this key`, { hint: "PUT one to create it." });
   }
-  assertOwnApp(leaseOf(c).caller, found.app); // The caller's token may be limited to certain apps.
+  assertMayAccessApp(admittedRequestOf(c).caller, found.app); // The caller's token may be limited to certain apps.
   if (found.tag !== undefined) c.header("etag", etagOf(found.tag));
   return Object.fromEntries(Object.entries(found.values).map(([column, value]) => [column, valueToJson(value)]));
 }
@@ -79,12 +80,15 @@ async function writeObjects(c: Context, agent: ObjectsPort, action: RowAction): 
       hint: "Send one object per line, with the content type application/x-ndjson.",
     });
   }
-  const objects = checkedItems(API.putObjects, await jsonBody(c));
+  const objects = validateBodyItems(API.putObjects, await jsonBody(c));
   // An ETag in `If-Match` identifies a version of one object, so it cannot apply to several.
-  if (objects.length > 1) refuseTagsOfMany(condition);
+  if (objects.length > 1) assertNoEtagCondition(condition);
   const row = rowOptions(c, action, condition);
   const rows = objects.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
-  const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps }, leaseOf(c));
+  const outcome = await agent.write(
+    { kind: "rows", rows, apps: admittedRequestOf(c).caller.apps },
+    admittedRequestOf(c),
+  );
   if (!outcome.ok) throw outcome.error;
   if (outcome.tag !== undefined) c.header("etag", etagOf(outcome.tag));
   // `actor_id` identifies this agent's database, and `version` is the transaction's number there, if rows changed.

@@ -5,7 +5,7 @@
  */
 import { type Answer, API, type Body, NDJSON } from "@patina/contract";
 import type { Context, Hono } from "hono";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { EventsPort } from "../events-port.js";
 import { serve } from "../serve.js";
@@ -31,7 +31,7 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
     // `left` lists the rows that were not rewritten.
     const rows = batch.rows.length - answer.left.length;
     if (rows > 0 && !isLoggedByCaller(c))
-      await events.count(leaseOf(c), { action: "undo", subject: batch.table }, rows);
+      await events.recordRowCount(admittedRequestOf(c), { action: "undo", subject: batch.table }, rows);
     return answer;
   });
   serve(app, API.listSalvage, async () => ({ files: await salvage.list() }));
@@ -40,7 +40,8 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
   });
   serve(app, API.dismissSalvage, async (c) => {
     await salvage.dismiss(c.req.param("id"));
-    if (!isLoggedByCaller(c)) await events.done(leaseOf(c), { action: "dismiss", subject: "salvaged rows" });
+    if (!isLoggedByCaller(c))
+      await events.recordDone(admittedRequestOf(c), { action: "dismiss", subject: "salvaged rows" });
     return { dismissed: c.req.param("id") };
   });
 }
@@ -50,5 +51,5 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
  * operation id. Commands of earlier releases send none, so the agent records the event for them.
  */
 function isLoggedByCaller(c: Context): boolean {
-  return new URLSearchParams(leaseOf(c).operation).has("id");
+  return new URLSearchParams(admittedRequestOf(c).operation).has("id");
 }

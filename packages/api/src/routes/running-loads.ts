@@ -7,10 +7,10 @@
 import { AppError, asAppError } from "@patina/base";
 import type { Context } from "hono";
 import pLimit from "p-limit";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import type { BulkLimits } from "../bodies/bulk-limits.js";
 import { BulkLoad, type OnError } from "../bodies/bulk-load.js";
-import { conditionOf, refuseTagsOfMany } from "../bodies/condition.js";
+import { conditionOf, assertNoEtagCondition } from "../bodies/condition.js";
 import type { AgentPort } from "../ports.js";
 import { problemResponse } from "../problem.js";
 import { bodyChunks } from "./body-chunks.js";
@@ -35,10 +35,10 @@ export class RunningLoads {
   async run(c: Context, action: RowAction): Promise<Written | Response> {
     const limits = this.#limits;
     const condition = conditionOf(c);
-    refuseTagsOfMany(condition); // An ETag belongs to one row, so it cannot be a condition for a whole load.
+    assertNoEtagCondition(condition); // An ETag belongs to one row, so it cannot be a condition for a whole load.
     const onError = parseOnError(c);
     // The lease says who has sent the request. Its `share` is the id of the caller's credential, or else its address.
-    const { share: callerKey } = leaseOf(c);
+    const { share: callerKey } = admittedRequestOf(c);
     // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
     const callerHasLoad = this.#runningCallers.includes(callerKey);
     const loadsMax = callerHasLoad ? limits.loadsMax : 2 * limits.loadsMax;
@@ -47,11 +47,11 @@ export class RunningLoads {
         hint: "Wait for one of them, or ask another agent.",
       });
     }
-    const { apps } = leaseOf(c).caller; // A credential may be limited to the rows of certain apps.
+    const { apps } = admittedRequestOf(c).caller; // A credential may be limited to the rows of certain apps.
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
       row: rowOptions(c, action, condition),
-      write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write, leaseOf(c)),
+      write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write, admittedRequestOf(c)),
       writeQueue: this.#writeQueue,
       limits,
       onError,

@@ -6,7 +6,7 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { AgentPort, SchemaPlan } from "../ports.js";
 import { serve } from "../serve.js";
@@ -24,7 +24,11 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
         throw outcome.error.code === "version-mismatch"
           ? schemaConflictError(agent.cluster.name, version)
           : outcome.error;
-      await agent.events.done(leaseOf(c), { action: "schema", subject: `version ${version}` }, changesIn(plan));
+      await agent.events.recordDone(
+        admittedRequestOf(c),
+        { action: "schema", subject: `version ${version}` },
+        changesIn(plan),
+      );
     }
     return { plan, version, applied: isApplied, ...schemaOf(agent) };
   });
@@ -33,7 +37,11 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
     const outcome = await agent.write({ kind: "rows", rows: [agent.planDrop(names)] });
     if (!outcome.ok) throw outcome.error;
     const version = agent.schema().history[0]?.version ?? 0;
-    await agent.events.done(leaseOf(c), { action: "drop", subject: names.join(", ") }, `version ${version}`);
+    await agent.events.recordDone(
+      admittedRequestOf(c),
+      { action: "drop", subject: names.join(", ") },
+      `version ${version}`,
+    );
     return { plan: { adds: [], removes: names }, version, applied: true, ...schemaOf(agent) };
   });
 }

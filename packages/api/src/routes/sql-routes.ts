@@ -1,13 +1,13 @@
 /**
  * The API routes that run SQL on this agent's replica, in Corrosion's formats for compatibility. `/v1/transactions`
  * commits a list of statements as one transaction. `/v1/queries` streams one query's result as JSON lines: first the
- * column names, then the rows, and last `eoq` (end of query). `leaseOf(c)` identifies the caller, whose limits apply.
+ * column names, then the rows, and last `eoq` (end of query). `admittedRequestOf(c)` identifies the caller, whose limits apply.
  */
 import { AppError, shortened, type WriteOutcome } from "@patina/base";
 import { API, type GivenAnswer, NDJSON } from "@patina/contract";
 import { type Context, type Hono } from "hono";
 import { stream } from "hono/streaming";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { serve } from "../serve.js";
 import { jsonBody } from "../bodies/json-body.js";
 import type { AgentPort } from "../ports.js";
@@ -18,7 +18,7 @@ export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => num
   serve(app, API.transact, async (c) => {
     const startedMs = monotonicMs();
     const statements = parseTransaction(await jsonBody(c, STATEMENT_LIST), parametersMax);
-    const outcome = await agent.write({ kind: "statements", statements }, leaseOf(c));
+    const outcome = await agent.write({ kind: "statements", statements }, admittedRequestOf(c));
     return transactionAnswer(outcome, agent.origin, (monotonicMs() - startedMs) / 1000);
   });
 
@@ -31,7 +31,7 @@ export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => num
         hint: "Ask a router, or leave scope out.",
       });
     const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
-    const { columns, batches } = await agent.query(sql, params, timeoutMs(c), leaseOf(c));
+    const { columns, batches } = await agent.query(sql, params, timeoutMs(c), admittedRequestOf(c));
     c.header("content-type", NDJSON);
     return stream(c, async (out) => {
       out.onAbort(() => void batches.return());

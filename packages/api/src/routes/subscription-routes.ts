@@ -10,7 +10,7 @@ import { AppError } from "@patina/base";
 import { API, NDJSON } from "@patina/contract";
 import { type Context, type Hono } from "hono";
 import { stream } from "hono/streaming";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { serve } from "../serve.js";
 import { jsonBody } from "../bodies/json-body.js";
 import type { AttachOptions, LiveQueriesPort, LiveQuery } from "../ports.js";
@@ -19,8 +19,8 @@ import { parseStatement } from "../bodies/statement.js";
 export function addSubscriptionRoutes(app: Hono, liveQueries: LiveQueriesPort, parametersMax: number): void {
   serve(app, API.subscribe, async (c) => {
     const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
-    // `leaseOf` describes the request's caller. Its signal aborts if the caller disconnects or loses its access.
-    return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), leaseOf(c).signal));
+    // `admittedRequestOf` describes the request's caller. Its signal aborts if the caller disconnects or loses its access.
+    return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), admittedRequestOf(c).signal));
   });
   serve(app, API.resumeSubscription, async (c) => {
     return streamLive(c, await liveQueries.attach(c.req.param("id"), attachOptions(c)));
@@ -54,7 +54,7 @@ function attachOptions(c: Context): AttachOptions {
     mayReset: isSet("reset"), // Send all rows again if the changes after `from` are no longer stored.
     isRanked: isSet("ordered"), // Give each row a number by which the client can sort it.
     isMarked: isSet("marks"),
-    share: leaseOf(c).share, // The key under which this caller's use of shared limits is counted.
-    mayReadSecrets: leaseOf(c).mayReadSecrets, // Whether the query may read the table of tokens.
+    share: admittedRequestOf(c).share, // The key under which this caller's use of shared limits is counted.
+    mayReadSecrets: admittedRequestOf(c).mayReadSecrets, // Whether the query may read the table of tokens.
   };
 }

@@ -33,7 +33,7 @@ export class BodyBudget {
   }
 
   /** Reserves `bytes`, waiting if necessary, runs `work`, and then releases the bytes. */
-  async within<T>(share: string, bytes: number, work: () => Promise<T>): Promise<T> {
+  async withReservedBytes<T>(share: string, bytes: number, work: () => Promise<T>): Promise<T> {
     if (bytes <= this.#limits.freeBytes) return work();
     if (!this.#tryReserve(share, bytes)) await this.#wait(share, bytes);
     try {

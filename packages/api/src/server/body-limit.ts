@@ -10,7 +10,7 @@ import type { IncomingMessage } from "node:http";
 import { AppError } from "@patina/base";
 import type { Context, MiddlewareHandler } from "hono";
 import { bodyLimit } from "hono/body-limit";
-import { leaseOf } from "../access/middleware.js";
+import { admittedRequestOf } from "../access/middleware.js";
 import { problemResponse } from "../problem.js";
 import { BodyBudget, type BodyBudgetLimits, defaultBodyBudget } from "./body-budget.js";
 
@@ -36,7 +36,7 @@ export function limitBodies(
   // Waits until the budget has room for `bytes`, and reserves that room while `work` runs. The room is charged to
   // `share`, which is the id of the caller's credential, or else the caller's address.
   const withReserved = async <T>(c: Context, bytes: number, work: () => Promise<T>): Promise<T> =>
-    budget.within(leaseOf(c).share, bytes, async () => withArrivalDeadline(c, work));
+    budget.withReservedBytes(admittedRequestOf(c).share, bytes, async () => withArrivalDeadline(c, work));
   return async (c, next) => {
     if (isUnlimited(c)) return next();
     if (c.req.header("transfer-encoding") !== undefined) {

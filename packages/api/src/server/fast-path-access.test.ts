@@ -108,7 +108,7 @@ test("a cached signed header works only at the address for which it was signed",
     to: host,
     anonymous: undefined,
   };
-  expect([await outcomeOf(request), guard.isReader(request)]).toEqual(["admitted", true]);
+  expect([await outcomeOf(request), guard.tryAdmitLookup(request)]).toEqual(["admitted", true]);
   const elsewhere = { ...request, to: "10.0.0.1" };
-  expect([await outcomeOf(elsewhere), guard.isReader(elsewhere)]).toEqual(["credential-refused", false]);
+  expect([await outcomeOf(elsewhere), guard.tryAdmitLookup(elsewhere)]).toEqual(["credential-refused", false]);
 });

@@ -85,6 +85,6 @@ function requestListener(app: Hono, extra: ExtraHandlers, { pipelinedMax }: Serv
     anonymous === undefined ? app.fetch : (request, env) => app.fetch(request, { ...env, anonymous });
   const honoListener = getRequestListener(fetchFromApp, { hostname: "localhost" });
   const mayResolveApps = (request: IncomingMessage): boolean =>
-    guard === undefined || guard.isReader(quickRequestOf(request, anonymous));
+    guard === undefined || guard.tryAdmitLookup(quickRequestOf(request, anonymous));
   return withFastPath(direct, limitPipelining(honoListener, pipelinedMax), mayResolveApps);
 }

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { WebSocketServer } from "ws";
 import { ConnectionSlots } from "../access/connection-slots.js";
-import type { Lease } from "../access/lease.js";
+import type { AdmittedRequest } from "../access/lease.js";
 import type { Caller, Need } from "../rights.js";
 import { destroyOnError } from "./port.js";
 import { refuse } from "./refusal.js";
@@ -27,7 +27,7 @@ export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined, sha
 };
 
 /** Rejects with the reason if the caller may not open the socket. */
-export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) => Promise<Lease | undefined>;
+export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) => Promise<AdmittedRequest | undefined>;
 
 /** The default limit on an incoming message. It is small, because a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;

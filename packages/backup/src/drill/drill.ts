@@ -19,7 +19,7 @@ import {
   isDamage,
 } from "@patina/checkpoint";
 import { compareSample } from "@patina/database";
-import { restoreAside } from "../restoring/restore-aside.js";
+import { withTemporaryRestore } from "../restoring/restore-aside.js";
 
 export interface Drill {
   readonly objects: ObjectStore;
@@ -82,7 +82,7 @@ async function perform(options: Drill): Promise<Proof> {
   const beganMs = monotonicMs();
   // The chain is a full checkpoint (the base), followed by the deltas that lead to the chosen checkpoint.
   const chain = await readChain(objects, cluster, options.which);
-  const { tookMs, sampled } = await restoreAside(
+  const { tookMs, sampled } = await withTemporaryRestore(
     { objects, chain, prefix: `${nodeDir}.drill-`, isInWorker: true, isTest: true },
     (database) => ({ tookMs: Math.round(monotonicMs() - beganMs), sampled: compare(database, livePath, chain) }),
   );

@@ -15,7 +15,7 @@ import { writeInBackground } from "@patina/system";
 const FILE = "awaited-checkpoints";
 
 /** Returns the ids in the file, or an empty list if the file is missing or unreadable. */
-export function readAwaited(nodeDir: string): string[] {
+export function readSavedTipIds(nodeDir: string): string[] {
   try {
     return readFileSync(join(nodeDir, FILE), "utf8")
       .split("\n")
@@ -26,8 +26,8 @@ export function readAwaited(nodeDir: string): string[] {
 }
 
 /** Updates the file if the ids have changed. File system errors are thrown. */
-export async function writeAwaited(nodeDir: string, ids: readonly string[]): Promise<void> {
-  if (ids.join() === readAwaited(nodeDir).join()) return;
+export async function saveTipIds(nodeDir: string, ids: readonly string[]): Promise<void> {
+  if (ids.join() === readSavedTipIds(nodeDir).join()) return;
   const path = join(nodeDir, FILE);
   if (ids.length === 0) await rm(path, { force: true });
   else await writeInBackground(path, ids.map((id) => `${id}\n`).join(""));

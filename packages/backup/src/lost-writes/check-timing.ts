@@ -28,7 +28,7 @@ export class CheckTiming {
   takeDueCheck(areWritesMissing: boolean): boolean {
     const { clock, takesTurns: hasBackupSchedule, others: otherMembers } = this.#options;
     const nowMs = clock.estimateMs();
-    if (hasBackupSchedule && this.#turns.take(nowMs)) return true;
+    if (hasBackupSchedule && this.#turns.tryTakeTurn(nowMs)) return true;
     if (this.#lastStartedAtMs === undefined) return true;
 
     const needsRetry = this.isPendingOrFailed || areWritesMissing;

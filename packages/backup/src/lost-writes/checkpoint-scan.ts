@@ -7,7 +7,7 @@
  * 2. `withMissingWrites` selects the checkpoints that matter.
  * 3. `markScanned` records the success. A failed scan omits this call, so the next scan covers the same checkpoints.
  */
-import { authoritiesOf, includes, type Manifest, readNewestManifests } from "@patina/checkpoint";
+import { authoritiesOf, hasAllWritesOf, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
 import { rejectionCheck, revokedHostsIn } from "../restoring/admission.js";
 import { newestAnnouncedMs } from "../schedule/announced.js";
@@ -89,7 +89,7 @@ export class CheckpointScan {
     if (!this.hasScanned) ownDigests.push(this.#atStart.digest);
     const withSameRows = manifests.filter(({ digest }) => ownDigests.includes(digest));
     // `includes(a, b)` means that `a` has every transaction of `b`, so each checkpoint also includes itself.
-    return manifests.filter((manifest) => !withSameRows.some((successor) => includes(successor, manifest)));
+    return manifests.filter((manifest) => !withSameRows.some((successor) => hasAllWritesOf(successor, manifest)));
   }
 
   markScanned(manifests: readonly Manifest[], nowMs: number): void {

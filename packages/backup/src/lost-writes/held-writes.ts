@@ -4,17 +4,17 @@
  * writes that exist only in the backup.
  */
 import { heldVersions } from "@patina/base";
-import { includes, type Manifest } from "@patina/checkpoint";
+import { hasAllWritesOf, type Manifest } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
 
 type WithHoldings = Pick<Manifest, "holdings">;
 
 /** Returns the database's version vector in the text form that manifests use. */
-export function heldBy(database: Pick<ReplicatedDatabase, "holdings">): WithHoldings {
+export function versionVectorOf(database: Pick<ReplicatedDatabase, "holdings">): WithHoldings {
   const held = [...database.holdings()].map(([origin, holding]) => [origin, heldVersions(holding).toString()] as const);
   return { holdings: Object.fromEntries(held) };
 }
 
 export function holdsWrites(database: Pick<ReplicatedDatabase, "holdings">, writes: WithHoldings): boolean {
-  return includes(heldBy(database), writes);
+  return hasAllWritesOf(versionVectorOf(database), writes);
 }

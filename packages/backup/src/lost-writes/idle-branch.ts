@@ -5,11 +5,11 @@
  * whose loss needs no restore.
  */
 import { Ranges } from "@patina/base";
-import { includes, type Manifest, type ObjectStore, readNewestManifests } from "@patina/checkpoint";
+import { hasAllWritesOf, type Manifest, type ObjectStore, readNewestManifests } from "@patina/checkpoint";
 
 /**
  * A set of transactions. Each writer numbers its transactions, and `holdings` maps the writer's id to ranges of those
- * numbers. `includes(a, b)` means that `a` has every transaction of `b`.
+ * numbers. `hasAllWritesOf(a, b)` means that `a` has every transaction of `b`.
  */
 type TransactionSet = Pick<Manifest, "holdings">;
 
@@ -45,16 +45,16 @@ export async function isIdleBranch(
     for (const manifest of earlier) {
       visitedIds.add(manifest.id);
       untilMs = Math.min(untilMs, manifest.takenAtMs);
-      const isAncestorOfTip = includes(tip, manifest);
+      const isAncestorOfTip = hasAllWritesOf(tip, manifest);
       if (!isAncestorOfTip) continue;
       const hasSameRows = manifest.digest === tip.digest;
       if (!hasSameRows) return false;
-      const endsSearch = idleIds.has(manifest.id) || includes(localTransactions, manifest);
+      const endsSearch = idleIds.has(manifest.id) || hasAllWritesOf(localTransactions, manifest);
       if (!endsSearch) continue;
       // Equal rows can still hide a change. Suppose that both sides received a new row after A, but before the
       // partition, and the partitioned host deleted the row before B. A, B and C then have the same rows, but this
       // agent lacks the deletion. That cannot have happened if A contains every transaction that both sides have.
-      const hasEverySharedTransaction = includes(manifest, sharedTransactions);
+      const hasEverySharedTransaction = hasAllWritesOf(manifest, sharedTransactions);
       return hasEverySharedTransaction;
     }
   }

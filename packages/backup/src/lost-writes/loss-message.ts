@@ -4,7 +4,7 @@
  * `branches` are those that this agent has found itself. `notes` are the losses that any member has recorded in the
  * object store.
  */
-import { includes as hasAllWritesOf, type LostWrites, type Manifest } from "@patina/checkpoint";
+import { hasAllWritesOf, type LostWrites, type Manifest } from "@patina/checkpoint";
 import { revokedNodesIn } from "../shut-out-watch.js";
 import { growingFinding, lostFinding } from "./findings.js";
 import { holdsWrites } from "./held-writes.js";

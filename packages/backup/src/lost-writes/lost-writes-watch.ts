@@ -39,7 +39,7 @@ export class LostWritesWatch {
 
   /** Checks the backup if that is due, and then exchanges notes. Call it every few seconds. Never throws. */
   async doWhatIsDue(): Promise<void> {
-    const { isEntitled: mayUseStore, onFailed } = this.#options;
+    const { mayUseStore, onFailed } = this.#options;
     try {
       this.#scan.skipAnnounced(); // Checkpoints that this agent has heard of through replication need no check.
       // `mayUseStore` is false if this host was revoked, its CA was replaced, or the store belongs to another fleet.
@@ -100,7 +100,7 @@ export class LostWritesWatch {
 
   /** The message for `patina status`, or undefined if all is well. It clears as soon as the missing writes arrive. */
   get fault(): string | undefined {
-    const { hasSynced, isEntitled: mayUseStore } = this.#options;
+    const { hasSynced, mayUseStore } = this.#options;
     const mayWarn = this.#notes.areWritesMissing && hasSynced() && mayUseStore();
     return mayWarn ? this.#notes.warning() : undefined;
   }

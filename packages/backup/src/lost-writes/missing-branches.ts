@@ -8,9 +8,9 @@
  * - `lost`: only a restore can bring the writes back.
  */
 import { tryReadManifest, type Manifest, tipsOf } from "@patina/checkpoint";
-import { readAwaited, writeAwaited } from "./awaited-file.js";
+import { readSavedTipIds, saveTipIds } from "./awaited-file.js";
 import type { CheckpointScan } from "./checkpoint-scan.js";
-import { heldBy, holdsWrites } from "./held-writes.js";
+import { versionVectorOf, holdsWrites } from "./held-writes.js";
 import { isIdleBranch } from "./idle-branch.js";
 import { classifyMissingWrites, type MissingWritesStatus } from "./missing-writes.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
@@ -55,7 +55,7 @@ export class MissingBranches {
     const unexamined = this.#tips.filter((tip) => !examined.has(tip.id) && this.#statusOf(tip) !== "awaited");
     const idleIds = new Set([...examined.keys()].filter((id) => examined.get(id) === "idle"));
     for (const tip of unexamined) {
-      const localTransactions = heldBy(database);
+      const localTransactions = versionVectorOf(database);
       const isIdle = await isIdleBranch(objects, tip, localTransactions, idleIds);
       this.#activityByTipId.set(tip.id, isIdle ? "idle" : "changed-rows");
     }
@@ -75,7 +75,7 @@ export class MissingBranches {
   /** Saves the ids of all tips, whatever their status, in a local file, so that they survive a restart. */
   async saveTips(): Promise<void> {
     const ids = this.#tips.map(({ id }) => id);
-    await writeAwaited(this.#options.nodeDir, ids);
+    await saveTipIds(this.#options.nodeDir, ids);
   }
 
   /**
@@ -84,7 +84,7 @@ export class MissingBranches {
    */
   async readSavedTips(): Promise<Manifest[]> {
     const { objects, database, nodeDir } = this.#options;
-    const ids = readAwaited(nodeDir).slice(0, BRANCHES_MAX);
+    const ids = readSavedTipIds(nodeDir).slice(0, BRANCHES_MAX);
     const manifests = await Promise.all(ids.map(async (id) => tryReadManifest(objects, database.cluster.name, id)));
     return manifests.flatMap((manifest) => (manifest?.generation === database.cluster.generation ? manifest : []));
   }

@@ -9,7 +9,7 @@
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
-import { answerWithin } from "../restoring/store-wait.js";
+import { withStoreTimeout } from "../restoring/store-wait.js";
 import { newestAnnouncedMs } from "../schedule/announced.js";
 
 /**
@@ -35,7 +35,7 @@ export async function checkForOldDisk(database: Database, objects: ObjectStore, 
   if (lastOwnVersion === 0) return;
   const asking =
     storeFailure === undefined ? askStore(database, objects, lastOwnVersion) : Promise.resolve<Verdict>(UNCONFIRMED);
-  const verdict = await answerWithin<Verdict>(asking, ANSWER_WITHIN_MS, objects).catch((): Verdict => UNCONFIRMED);
+  const verdict = await withStoreTimeout<Verdict>(asking, ANSWER_WITHIN_MS, objects).catch((): Verdict => UNCONFIRMED);
   if (verdict !== "current") database.lineage.storeDoubt = verdict;
 }
 

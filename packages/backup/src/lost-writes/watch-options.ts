@@ -20,6 +20,6 @@ export interface LostWritesWatchOptions {
   /** Whether the agent has caught up with the running members, which might have supplied the missing writes. */
   readonly hasSynced: () => boolean;
   /** False if this host was revoked, its CA was replaced, or the store belongs to another fleet. */
-  readonly isEntitled: () => boolean;
+  readonly mayUseStore: () => boolean;
   readonly onFailed: (error: unknown) => void;
 }

@@ -35,7 +35,7 @@ export function revokedHostsIn(rows: readonly (readonly unknown[])[], cluster: s
 }
 
 /** Whether a hybrid logical clock's timestamp lies further in the future than clock differences can explain. */
-export function isAhead(hlc: Hlc, nowMs: number): boolean {
+export function isFutureTimestamp(hlc: Hlc, nowMs: number): boolean {
   return isFutureDated(hlcToMs(hlc), nowMs);
 }
 
@@ -55,7 +55,7 @@ export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: numbe
  * Returns the time of each node's first revocation. It ignores revocations written by a host that was already revoked
  * itself.
  */
-export function revokedSince(revoked: readonly RevokedHost[]): Map<string, number> {
+export function revocationTimesByNode(revoked: readonly RevokedHost[]): Map<string, number> {
   const revokedAtMs = new Map<string, number>();
   for (const { node, atMs, by } of revoked.toSorted((a, b) => a.atMs - b.atMs))
     if (!revokedAtMs.has(node) && !revokedAtMs.has(by)) revokedAtMs.set(node, atMs);
@@ -65,7 +65,7 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
 /** Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept the checkpoint. */
 export function rejectionCheck(admission: Admission): (manifest: Manifest) => string | undefined {
   const { revoked, ended: replacedAtMs } = admission;
-  const revokedAtMs = revokedSince(revoked);
+  const revokedAtMs = revocationTimesByNode(revoked);
   return ({ generation, by, takenAtMs, hlc }) => {
     // This reserved number marks a checkpoint that an operator's restore has prepared, which is always accepted.
     if (generation === INITIAL_CHECKPOINT_GENERATION) return undefined;
@@ -74,7 +74,8 @@ export function rejectionCheck(admission: Admission): (manifest: Manifest) => st
     const caReplacedAtMs = replacedAtMs.get(by.authority ?? "") ?? Infinity;
     if (takenAtMs > caReplacedAtMs) return `node ${by.node} took it after its CA was replaced`;
     const newestTimestamp = BigInt(hlc);
-    if (isAhead(newestTimestamp, latestStampMs(admission, takenAtMs))) return "it has timestamps from the future";
+    if (isFutureTimestamp(newestTimestamp, latestStampMs(admission, takenAtMs)))
+      return "it has timestamps from the future";
     return undefined;
   };
 }

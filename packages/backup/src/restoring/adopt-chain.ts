@@ -4,7 +4,13 @@
  * (the digest) is checked at each step.
  */
 import { type Hlc, hlcFromMs } from "@patina/base";
-import { damageIn, type FetchedDelta, type GenerationRecord, isDamage, type Manifest } from "@patina/checkpoint";
+import {
+  attributeDamageTo,
+  type FetchedDelta,
+  type GenerationRecord,
+  isDamage,
+  type Manifest,
+} from "@patina/checkpoint";
 import { adoptImage } from "@patina/database";
 
 /**
@@ -15,7 +21,7 @@ import { adoptImage } from "@patina/database";
  *
  * Throws `checkpoint-damaged`, naming the damaged checkpoint of the chain.
  */
-export function adoptChain(
+export function applyAndVerifyChain(
   imagePath: string,
   chain: readonly Manifest[],
   deltas: readonly FetchedDelta[],
@@ -36,7 +42,7 @@ export function adoptChain(
   } catch (thrown) {
     // A damage error's `part` is a position in the chain: 0 for the base, 1 for the first delta, and so on.
     const part = isDamage(thrown) ? Number(thrown.details["part"] ?? 0) : 0;
-    throw damageIn(chain[part]?.id ?? base.id, thrown);
+    throw attributeDamageTo(chain[part]?.id ?? base.id, thrown);
   }
 }
 
@@ -44,7 +50,7 @@ export function adoptChain(
  * Returns the timestamp above which a new generation's writes must lie: the checkpoint's latest timestamp, or the
  * present if that is later.
  */
-export function floorOf({ hlc }: Manifest, nowMs: number): Hlc {
+export function timestampFloorOf({ hlc }: Manifest, nowMs: number): Hlc {
   const now = hlcFromMs(nowMs);
   return now > BigInt(hlc) ? now : BigInt(hlc);
 }

@@ -3,7 +3,7 @@
  * are copied over from the old database: revocations, and any of the host's own rows that were removed in its absence.
  */
 import type { ObjectStore } from "@patina/checkpoint";
-import { revokeIn } from "@patina/database";
+import { revokeTokensIn } from "@patina/database";
 import { newNodeId } from "@patina/system";
 import { keepOwnRows, revocationsIn, type Say } from "./old-database.js";
 
@@ -14,7 +14,7 @@ export async function carryOverRows(
   // Revoked tokens stay revoked. The revocations are written again at the present time, under a new node id.
   const revocations = revocationsIn(oldDir, say);
   const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
-  revokeIn(newDatabasePath, revocations, writer);
+  revokeTokensIn(newDatabasePath, revocations, writer);
 
   // A region can automatically remove a host that stays unreachable. The backup then lacks this host's rows.
   keepOwnRows(oldDir, newDatabasePath, say);

@@ -5,7 +5,7 @@
  */
 import {
   isDamage,
-  foreignStore,
+  foreignStoreError,
   checkOwnership,
   listCheckpoints,
   type ObjectStore,
@@ -20,7 +20,7 @@ export const FIRST_GENERATION = 1;
  * Returns the generation to restore, or undefined if the agent keeps its data. `localGeneration` is undefined for an
  * agent without data. This function writes nothing, so the caller can safely abandon it after a timeout.
  */
-export async function generationToBegin(
+export async function findGenerationToRestore(
   { cluster, claimant: fleetIdentity }: StartOptions,
   objects: ObjectStore,
   localGeneration: number | undefined,
@@ -32,13 +32,13 @@ export async function generationToBegin(
   // Never restore another fleet's backup. `fleetIdentity` is undefined if the store is known to be this fleet's.
   if (fleetIdentity && (await checkOwnership(objects, cluster, fleetIdentity)) === "foreign") {
     if (hasData) return undefined;
-    throw foreignStore(objects, cluster);
+    throw foreignStoreError(objects, cluster);
   }
   return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
 /** A `catch` handler that treats a damaged object as absent, and rethrows every other error. */
-export function unlessDamage(thrown: unknown): undefined {
+export function ignoreDamageError(thrown: unknown): undefined {
   if (!isDamage(thrown)) throw thrown;
   return undefined;
 }

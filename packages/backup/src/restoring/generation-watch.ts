@@ -8,8 +8,8 @@
  */
 import { AppError } from "@patina/base";
 import {
-  foreignStore,
-  generationAfter,
+  foreignStoreError,
+  currentGenerationIfNewer,
   generationKey,
   type ObjectStore,
   type OwnershipVerdict,
@@ -76,8 +76,8 @@ export class GenerationWatch {
    */
   async check(): Promise<number> {
     const { objects, cluster, onSuperseded } = this.#options;
-    if ((await this.#options.checkOwnership()) === "foreign") throw foreignStore(objects, cluster.name);
-    const newerGeneration = await generationAfter(objects, cluster.name, cluster.generation);
+    if ((await this.#options.checkOwnership()) === "foreign") throw foreignStoreError(objects, cluster.name);
+    const newerGeneration = await currentGenerationIfNewer(objects, cluster.name, cluster.generation);
     this.#firstRead.markDone();
     if (newerGeneration === undefined) return cluster.generation;
     const { generation, opened } = newerGeneration;
@@ -112,7 +112,7 @@ export class GenerationWatch {
 
   async #askPending(): Promise<PendingRestore> {
     const { objects, cluster, checkOwnership } = this.#options;
-    const newerGeneration = await generationAfter(objects, cluster.name, cluster.generation);
+    const newerGeneration = await currentGenerationIfNewer(objects, cluster.name, cluster.generation);
     if (newerGeneration === undefined || (await checkOwnership()) === "foreign") return null;
     const { by, reason } = newerGeneration.opened ?? MISSING_RECORD;
     const at = newerGeneration.opened === undefined ? null : new Date(newerGeneration.opened.atMs).toISOString();

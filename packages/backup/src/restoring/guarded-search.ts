@@ -30,7 +30,7 @@ export function tipOf(chain: Chain): Manifest {
 
 class TakenByRevokedHost extends AppError {}
 
-export class GuardedSearch {
+export class TrustedChainSearch {
   readonly #search: ChainSearch;
   readonly #options: GuardOptions;
   /** Refuses checkpoints that come from a revoked host or a replaced CA, or that have timestamps in the future. */
@@ -80,7 +80,7 @@ export class GuardedSearch {
    * host that learns of its revocation late records a later revocation time. A merge would keep only that later time,
    * so the checkpoints that the host took in between would look trusted.
    */
-  learn(databasePath: string): void {
+  readRevocationsFrom(databasePath: string): void {
     this.#trust.readRevocations(databasePath);
   }
 
@@ -88,13 +88,13 @@ export class GuardedSearch {
    * Step 3: throws if the revocations from step 2 make one of the restored chains untrusted. A chain that step 1
    * knowingly returned as a last resort passes.
    */
-  confirm(branches: Branches): void {
+  assertStillTrusted(branches: Branches): void {
     if (!this.#trust.allowsAll(branches.map(tipOf)))
       throw new TakenByRevokedHost("checkpoint-conflict", "a revoked host took this checkpoint");
   }
 
   /** Step 4, after a failed attempt: records any damage, so that step 1 avoids it. Rethrows unexpected errors. */
-  reject([chain]: Branches, thrown: unknown): void {
+  ruleOutOrRethrow([chain]: Branches, thrown: unknown): void {
     if (thrown instanceof TakenByRevokedHost) return; // Step 2 has already recorded the revocation.
     this.#search.reject(tipOf(chain).id, thrown);
   }
@@ -121,7 +121,7 @@ export class GuardedSearch {
   }
 
   /** Returns a filter that says whose writes may be rescued from a refused checkpoint. */
-  admitsFrom(refusedTip: Manifest): (writer: string, latestWrite: Hlc) => boolean {
+  trustedWritersIn(refusedTip: Manifest): (writer: string, latestWrite: Hlc) => boolean {
     return this.#trust.trustedWritersIn(refusedTip);
   }
 }

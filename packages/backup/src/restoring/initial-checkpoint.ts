@@ -13,8 +13,8 @@ import {
   readChain,
 } from "@patina/checkpoint";
 import { tipOf } from "./guarded-search.js";
-import { type BeginFrom, beginFrom } from "./prepare-data-dir.js";
-import { refuseLoss } from "./refused-loss.js";
+import { type RebuildDataDirOptions, rebuildDataDir } from "./prepare-data-dir.js";
+import { throwIfDataLoss } from "./refused-loss.js";
 import type { StartOptions } from "./start-options.js";
 
 /**
@@ -27,7 +27,7 @@ import type { StartOptions } from "./start-options.js";
 export function initialCheckpointFirst(
   branches: Branches,
   opened: GenerationRecord | undefined,
-): Pick<BeginFrom, "branches" | "opened"> {
+): Pick<RebuildDataDirOptions, "branches" | "opened"> {
   const initial = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
   if (opened === undefined || initial === undefined) return { branches };
   return { branches: [initial, ...branches.filter((chain) => chain !== initial)], opened };
@@ -37,17 +37,17 @@ export function initialCheckpointFirst(
  * Builds the data directory from the initial checkpoint `id` alone. Throws `checkpoint-damaged` if the checkpoint is
  * missing or damaged. There is no fallback, because all members must start from the same state.
  */
-export async function beginFromInitialCheckpoint(
-  begin: Omit<BeginFrom, "branches"> & Pick<StartOptions, "cluster">,
+export async function rebuildFromInitialCheckpoint(
+  begin: Omit<RebuildDataDirOptions, "branches"> & Pick<StartOptions, "cluster">,
   id: string,
 ): Promise<void> {
   const { objects, cluster } = begin;
   if ((await objects.head(manifestKey(cluster, id))) === undefined)
-    refuseLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
+    throwIfDataLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
   try {
-    await beginFrom({ ...begin, branches: [await readChain(objects, cluster, id)] });
+    await rebuildDataDir({ ...begin, branches: [await readChain(objects, cluster, id)] });
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
-    refuseLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
+    throwIfDataLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
   }
 }

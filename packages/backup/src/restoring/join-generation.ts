@@ -15,8 +15,8 @@ import {
   readManifest,
   quarantineDataDir,
 } from "@patina/checkpoint";
-import { unlessDamage } from "./choose-generation.js";
-import { salvageInto } from "./old-database.js";
+import { ignoreDamageError } from "./choose-generation.js";
+import { saveRevertedRows } from "./old-database.js";
 import { OWN_FILES, quarantineNameIn } from "./prepare-data-dir.js";
 import { restoreGeneration } from "./restore-generation.js";
 import type { StartOptions } from "./start-options.js";
@@ -54,7 +54,7 @@ export async function replaceOldGeneration(
   if ((await restoreGeneration(start, objects, current, restorePoint)) === "restored") return;
 
   // A successful restore saves the reverted rows and moves the old data aside. Without one, both are done here.
-  if (restorePoint !== undefined) salvageInto(nodeDir, restorePoint, say);
+  if (restorePoint !== undefined) saveRevertedRows(nodeDir, restorePoint, say);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
 }
@@ -65,5 +65,5 @@ export async function replaceOldGeneration(
  */
 async function readRestorePoint(objects: ObjectStore, cluster: string, id?: string): Promise<Manifest | undefined> {
   const found = id === undefined ? undefined : await tryReadManifest(objects, cluster, id);
-  return found ?? readManifest(objects, cluster, "latest").catch(unlessDamage);
+  return found ?? readManifest(objects, cluster, "latest").catch(ignoreDamageError);
 }

@@ -5,7 +5,7 @@
  */
 import { messageOf } from "@patina/base";
 import { type ChainSearch, isDamage, type Chain, noteLostWrites, type ObjectStore } from "@patina/checkpoint";
-import { refuseLoss } from "./refused-loss.js";
+import { throwIfDataLoss } from "./refused-loss.js";
 import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
 
@@ -28,7 +28,7 @@ export async function requireNoLoss({ start, objects, search }: LossCheck, resto
       start.say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
     );
   }
-  refuseLoss(start.cluster, losses);
+  throwIfDataLoss(start.cluster, losses);
 }
 
 /**

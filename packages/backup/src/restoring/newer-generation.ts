@@ -4,9 +4,9 @@
  */
 import {
   type CurrentGeneration,
-  generationAfter as searchOriginalsAndCheckpoints,
+  currentGenerationIfNewer as searchOriginalsAndCheckpoints,
   isDamage,
-  latestGeneration as readNewestRecordOrCopy,
+  readLatestGenerationRecord as readNewestRecordOrCopy,
   type ObjectStore,
   recordedOrSpareGeneration as newestNumberIncludingCopies,
 } from "@patina/checkpoint";

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { DATABASE_FILE, type Manifest, manifestHoldings } from "@patina/checkpoint";
-import { generationIn, keepDroppedRows, revokedIn } from "@patina/database";
+import { generationIn, keepDroppedRows, revokedTokenIdsIn } from "@patina/database";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
 import { salvageReadable } from "../salvage/salvage-readable.js";
@@ -33,7 +33,7 @@ export function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): vo
  * `patina salvage replay`. An existing file is rewritten, because it may come from an interrupted restore. `restored`
  * is the path of the new database, if there is one.
  */
-export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
+export function saveRevertedRows(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
   const path = join(nodeDir, "salvage.ndjson");
   if (!existsSync(database)) return;
@@ -57,7 +57,7 @@ export function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
   const database = join(nodeDir, DATABASE_FILE);
   try {
     const hasOldData = generationIn(database) !== undefined;
-    if (hasOldData) return revokedIn(database);
+    if (hasOldData) return revokedTokenIdsIn(database);
   } catch (thrown) {
     say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
   }

@@ -15,7 +15,7 @@ import {
 } from "@patina/checkpoint";
 import { ReplicatedDatabase, takeDelta, takeImage } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { floorOf } from "./adopt-chain.js";
+import { timestampFloorOf } from "./adopt-chain.js";
 import { GenerationWatch } from "./generation-watch.js";
 import { prepareDataDir } from "./restore-at-start.js";
 import type { StartOptions } from "./start-options.js";
@@ -127,7 +127,7 @@ async function damage({ content }: Manifest): Promise<void> {
 }
 
 async function open(generation: number, manifest: Manifest | undefined): Promise<void> {
-  const floor = String(manifest === undefined ? 0n : floorOf(manifest, nowMs));
+  const floor = String(manifest === undefined ? 0n : timestampFloorOf(manifest, nowMs));
   const facts = { generation, parent: generation - 1, reason: "rollback", atMs: nowMs, by: "test", floor };
   await openGeneration(objects, "iad", { ...facts, manifestId: manifest?.id });
 }

@@ -11,7 +11,7 @@ import { generationIn } from "@patina/database";
 import { buildDatabase, type ChosenCheckpoints } from "./build-database.js";
 import { carryOverRows } from "./carry-over.js";
 import { tipOf } from "./guarded-search.js";
-import { salvageInto } from "./old-database.js";
+import { saveRevertedRows } from "./old-database.js";
 import type { StartOptions } from "./start-options.js";
 
 /**
@@ -20,14 +20,14 @@ import type { StartOptions } from "./start-options.js";
  */
 export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
-export interface BeginFrom extends ChosenCheckpoints, Pick<StartOptions, "nodeDir" | "onRestored"> {
+export interface RebuildDataDirOptions extends ChosenCheckpoints, Pick<StartOptions, "nodeDir" | "onRestored"> {
   /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
   readonly fence?: Manifest | undefined;
   readonly onProgress?: OnProgress;
 }
 
 /** Replaces the data directory. Returns the new path of the old directory, if there was one. */
-export async function beginFrom(options: BeginFrom): Promise<string | undefined> {
+export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<string | undefined> {
   const { objects, nodeDir, branches, opened: operatorRestore, fence, say, onProgress } = options;
   // A branch is a full checkpoint and its deltas. A network partition can leave one branch for each side.
   const [mainBranch] = branches;
@@ -49,7 +49,7 @@ export async function beginFrom(options: BeginFrom): Promise<string | undefined>
       await buildDatabase(options, newDatabase, deltas); // Applies the deltas, and merges the other branches.
       await carryOverRows(options, newDatabase); // Keeps rows that must survive, such as revocations of tokens.
       await keepOwnFiles(nodeDir, dirname(newDatabase));
-      if (fence !== undefined) salvageInto(nodeDir, fence, say, newDatabase);
+      if (fence !== undefined) saveRevertedRows(nodeDir, fence, say, newDatabase);
     },
     ...(onProgress === undefined ? {} : { onProgress }),
   });

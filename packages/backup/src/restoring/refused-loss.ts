@@ -7,7 +7,7 @@ import type { Damaged } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 
 /** Throws `checkpoint-damaged` if there are any losses. */
-export function refuseLoss(cluster: string, losses: readonly Damaged[]): void {
+export function throwIfDataLoss(cluster: string, losses: readonly Damaged[]): void {
   const [first] = losses;
   if (first === undefined) return;
   throw new AppError(

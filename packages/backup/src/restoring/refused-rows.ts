@@ -8,7 +8,7 @@ import { AppError, parseHoldings } from "@patina/base";
 import { type ObjectStore, readChain } from "@patina/checkpoint";
 import { describeImage } from "@patina/database";
 import { salvageReadable } from "../salvage/salvage-readable.js";
-import { restoreAside } from "./restore-aside.js";
+import { withTemporaryRestore } from "./restore-aside.js";
 
 /** `database` is the path of the new database, and `checkpoints` are the ids of the rejected checkpoints. */
 export async function salvageRefused(
@@ -22,7 +22,7 @@ export async function salvageRefused(
     const file = `salvage.refused-${checkpoint}.ndjson`;
     try {
       const chain = await readChain(objects, cluster, checkpoint);
-      const rows = await restoreAside({ objects, chain, prefix: `${database}.refused-` }, (copyPath) =>
+      const rows = await withTemporaryRestore({ objects, chain, prefix: `${database}.refused-` }, (copyPath) =>
         salvageReadable(copyPath, parseHoldings(holdings), join(dirname(database), file), { restored: database, say }),
       );
       say("saved the rows of a refused checkpoint", { rows, file });

@@ -14,9 +14,9 @@ import {
   unpackInCallingThread,
 } from "@patina/checkpoint";
 import { removeGently } from "../remove-gently.js";
-import { adoptChain } from "./adopt-chain.js";
+import { applyAndVerifyChain } from "./adopt-chain.js";
 
-export interface RestoreAside {
+export interface TemporaryRestoreOptions {
   readonly objects: ObjectStore;
   /** A full checkpoint, followed by the deltas that build on it, in order. */
   readonly chain: readonly Manifest[];
@@ -33,7 +33,10 @@ export interface RestoreAside {
  * Calls `use` with the path of the restored database, returns its result, and deletes the copy. Throws `disk-full`
  * (before downloading anything) or `checkpoint-damaged`.
  */
-export async function restoreAside<T>(restore: RestoreAside, use: (database: string) => T | Promise<T>): Promise<T> {
+export async function withTemporaryRestore<T>(
+  restore: TemporaryRestoreOptions,
+  use: (database: string) => T | Promise<T>,
+): Promise<T> {
   const { objects, chain, prefix, isInWorker = false, onProgress = () => undefined } = restore;
   const tempDir = await mkdtemp(prefix);
   const restoredDir = join(tempDir, "node");
@@ -50,7 +53,7 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
       },
       quarantineName: "old", // The suffix for a replaced directory. It is required, although nothing is replaced here.
       // Apply the deltas to the downloaded database. `undefined` says that this is not an operator's rollback.
-      prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined, restore.isTest),
+      prepare: async (image, deltas) => applyAndVerifyChain(image, chain, deltas, undefined, restore.isTest),
       ...(isInWorker ? { unpack: unpackInCallingThread } : {}),
     });
     return await use(join(restoredDir, DATABASE_FILE));

@@ -10,14 +10,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError } from "@patina/base";
-import { completeRestore, DATABASE_FILE, isWorthWaitingFor, type ObjectStore } from "@patina/checkpoint";
+import { finishInterruptedRestore, DATABASE_FILE, isWorthWaitingFor, type ObjectStore } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
-import { FIRST_GENERATION, generationToBegin, seedGenerationIfStoreEmpty } from "./choose-generation.js";
+import { FIRST_GENERATION, findGenerationToRestore, seedGenerationIfStoreEmpty } from "./choose-generation.js";
 import { restoreEmptyNode, replaceOldGeneration } from "./join-generation.js";
 import type { StartOptions } from "./start-options.js";
 import { startWithoutStore } from "./start-without-store.js";
 import { StartingNode } from "./starting-node.js";
-import { answerWithin, hintWhileWaiting } from "./store-wait.js";
+import { withStoreTimeout, hintWhileWaiting } from "./store-wait.js";
 
 /** The pause between attempts to reach the store doubles from the minimum to the maximum. */
 const RETRY_MIN_MS = 250;
@@ -30,7 +30,7 @@ const RETRY_MAX_MS = 10_000;
  */
 export async function prepareDataDir(start: StartOptions): Promise<number> {
   const { objects, nodeDir } = start;
-  await completeRestore(nodeDir); // Finishes a restore that was killed while it swapped the old and new directories.
+  await finishInterruptedRestore(nodeDir); // Finishes a restore that was killed while it swapped the old and new directories.
   if (objects === undefined) {
     // No backup is configured. If a database exists, the result is unused, because the database stores its generation.
     if (existsSync(join(nodeDir, DATABASE_FILE))) return FIRST_GENERATION;
@@ -67,7 +67,11 @@ async function startWithStore(
   timeoutMs: number | undefined,
 ): Promise<number> {
   const { localGeneration } = node; // Undefined if the node has no data.
-  const toRestore = await answerWithin(generationToBegin(start, objects, localGeneration), timeoutMs, objects);
+  const toRestore = await withStoreTimeout(
+    findGenerationToRestore(start, objects, localGeneration),
+    timeoutMs,
+    objects,
+  );
   // The node keeps its data. Only a node with data gets this result, so `??` merely satisfies the type checker.
   if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION;
   if (toRestore.generation === FIRST_GENERATION) {

@@ -9,14 +9,14 @@ import {
   ChainSearch,
   type GenerationRecord,
   listCheckpoints,
-  newestAt,
+  newestUnlessFutureDated,
   type Manifest,
   type ObjectStore,
   type CurrentGeneration,
 } from "@patina/checkpoint";
-import { beginFromInitialCheckpoint, initialCheckpointFirst } from "./initial-checkpoint.js";
+import { rebuildFromInitialCheckpoint, initialCheckpointFirst } from "./initial-checkpoint.js";
 import { type LossCheck, requireNoLoss, requireNoLossOrRunningSeed, rethrowUnlessSeedHasData } from "./loss-check.js";
-import { beginFrom } from "./prepare-data-dir.js";
+import { rebuildDataDir } from "./prepare-data-dir.js";
 import type { StartOptions } from "./start-options.js";
 import { onlyTrusted } from "./trusted-search.js";
 
@@ -42,10 +42,10 @@ export async function restoreGeneration(
   const nowMs = await objects.now();
   const checkpoints = await listCheckpoints(objects, start.cluster, { generation });
   // Ids sort by time, so stopping at `newestId` leaves out the checkpoints that are dated in the future.
-  const newestId = newestAt(checkpoints, nowMs)?.id ?? "";
+  const newestId = newestUnlessFutureDated(checkpoints, nowMs)?.id ?? "";
   const newestFirst = checkpoints.filter(({ id }) => id <= newestId).reverse();
   const search = new ChainSearch(objects, start.cluster, newestFirst);
-  await search.findVanished(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
+  await search.rejectVanishedBases(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
 
   // Just after an operator's restore, the seeds may still have their old data. A checkpoint of this generation, even a
   // damaged one, shows that a member has already restored the new data. Only then may the agent copy from its seeds.
@@ -81,10 +81,10 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
       // has reverted.
       const orderedChains = initialCheckpointFirst(chains, operatorRestore);
       // Build the database. `trustedSearch` throws if the restored rows reveal that a chain's host was revoked.
-      await beginFrom({ ...start, objects, ...orderedChains, fence, guard: trustedSearch });
+      await rebuildDataDir({ ...start, objects, ...orderedChains, fence, guard: trustedSearch });
       return "restored";
     } catch (thrown) {
-      trustedSearch.reject(chains, thrown); // The next attempt gets other chains.
+      trustedSearch.ruleOutOrRethrow(chains, thrown); // The next attempt gets other chains.
     }
   }
 
@@ -94,6 +94,6 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
   // Fall back on the initial checkpoint (`manifestId`), if this generation has one.
   if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
   const options = { ...start, objects, opened: operatorRestore, fence, refused: trustedSearch.refusedIds };
-  await beginFromInitialCheckpoint(options, operatorRestore.manifestId);
+  await rebuildFromInitialCheckpoint(options, operatorRestore.manifestId);
   return "restored";
 }

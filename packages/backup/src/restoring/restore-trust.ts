@@ -10,7 +10,14 @@ import { type Hlc, originNode } from "@patina/base";
 import type { Manifest } from "@patina/checkpoint";
 import { ACCESS_RECORDS, HOST_REVOCATIONS, queryImage } from "@patina/database";
 import { hostId } from "@patina/security";
-import { type Admission, isAhead, latestStampMs, rejectionCheck, revokedHostsIn, revokedSince } from "./admission.js";
+import {
+  type Admission,
+  isFutureTimestamp,
+  latestStampMs,
+  rejectionCheck,
+  revokedHostsIn,
+  revocationTimesByNode,
+} from "./admission.js";
 
 export class RestoreTrust {
   readonly #cluster: string;
@@ -84,11 +91,11 @@ export class RestoreTrust {
     return (writer, latestWrite) => {
       if (excludedNodes.has(originNode(writer))) return false;
       const latestAllowedMs = latestStampMs(this.#facts, takenAtMs);
-      return !isAhead(latestWrite, latestAllowedMs);
+      return !isFutureTimestamp(latestWrite, latestAllowedMs);
     };
   }
 
   #revokedNodes(): string[] {
-    return [...revokedSince(this.#facts.revoked).keys()];
+    return [...revocationTimesByNode(this.#facts.revoked).keys()];
   }
 }

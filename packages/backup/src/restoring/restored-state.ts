@@ -6,11 +6,11 @@
  */
 import { authoritiesOf, type Branches, type Damaged, ChainSearch } from "@patina/checkpoint";
 import type { RevokedHost } from "./admission.js";
-import { GuardedSearch } from "./guarded-search.js";
-import { mergeBranches, mergeRelayed } from "./merge-branches.js";
-import { type RestoreAside, restoreAside } from "./restore-aside.js";
+import { TrustedChainSearch } from "./guarded-search.js";
+import { mergeBranches, rescueTrustedWrites } from "./merge-branches.js";
+import { type TemporaryRestoreOptions, withTemporaryRestore } from "./restore-aside.js";
 
-export interface RestoreState extends Omit<RestoreAside, "chain"> {
+export interface RestoreState extends Omit<TemporaryRestoreOptions, "chain"> {
   readonly cluster: string;
   /** What to restore: `latest` for everything, a time for everything up to then, or the id of one checkpoint. */
   readonly which: string;
@@ -50,10 +50,10 @@ export async function withRestoredState<T>(
     const attempt = { isRestored: false };
     try {
       // Restore the first branch to a file, which exists only during the callback, and merge the others into it.
-      return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
+      return await withTemporaryRestore({ ...restore, chain: branches[0] }, async (database) => {
         await mergeBranches(database, branches, restore, trustedSearch);
         // A refused branch may have the only copy of trusted members' writes, so merge those writes too.
-        await mergeRelayed(database, trustedSearch, restore);
+        await rescueTrustedWrites(database, trustedSearch, restore);
         attempt.isRestored = true;
         const damaged = await search.lossesOf(branches);
         for (const each of damaged) restore.onDamaged?.(each);
@@ -66,19 +66,19 @@ export async function withRestoredState<T>(
       });
     } catch (thrown) {
       if (attempt.isRestored) throw thrown;
-      trustedSearch.reject(branches, thrown); // Rules out the bad checkpoint, or rethrows an unexpected error.
+      trustedSearch.ruleOutOrRethrow(branches, thrown); // Rules out the bad checkpoint, or rethrows an unexpected error.
     }
   }
   for (const each of search.damaged) restore.onDamaged?.(each);
-  // `exhausted` is the error that explains why no checkpoint could be restored.
-  throw search.exhausted;
+  // `nothingRestorableError` is the error that explains why no checkpoint could be restored.
+  throw search.nothingRestorableError;
 }
 
 /** Wraps `search` so that, like the members, it refuses revoked hosts, replaced CAs and future timestamps. */
-async function refusingUntrusted(search: ChainSearch, restore: RestoreState): Promise<GuardedSearch> {
+async function refusingUntrusted(search: ChainSearch, restore: RestoreState): Promise<TrustedChainSearch> {
   const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
   const { ended: caReplacementTimes } = await authoritiesOf(objects, cluster);
   // The search refuses timestamps after `nowMs`, so passing `stampsUntilMs` as the present enforces that limit.
   const clock = { nowMs: stampsUntilMs, behindMs: 0 };
-  return new GuardedSearch(search, { cluster, revoked, ended: caReplacementTimes, clock, say });
+  return new TrustedChainSearch(search, { cluster, revoked, ended: caReplacementTimes, clock, say });
 }

@@ -13,7 +13,11 @@ const NO_SEED_HINT =
  * Throws `object-store-timeout` unless `answer` settles within `ms`. An undefined `ms` means no timeout. The request
  * itself is not cancelled.
  */
-export async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
+export async function withStoreTimeout<T>(
+  answer: Promise<T>,
+  ms: number | undefined,
+  { url }: ObjectStore,
+): Promise<T> {
   if (ms === undefined) return answer;
   const answered = new AbortController();
   const timeout = delay(ms, undefined, { signal: answered.signal }).then(() => {

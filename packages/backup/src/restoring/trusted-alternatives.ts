@@ -20,7 +20,7 @@ export async function findTrustedAlternatives(
   for (const checkpoint of refused) trust.distrustAuthorOf(checkpoint);
 
   // Search again, skipping every checkpoint for which the callback returns true.
-  const chains = await search.without((checkpoint) => {
+  const chains = await search.branchesExcludingTips((checkpoint) => {
     if (!isRefused(checkpoint)) return false;
     trust.distrustAuthorOf(checkpoint); // This checkpoint may be older than those in `refused`.
     return true;

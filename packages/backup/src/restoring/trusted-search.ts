@@ -1,28 +1,28 @@
 /**
  * Makes a starting agent's search for checkpoints (backups) avoid untrusted checkpoints. A checkpoint is untrusted if
- * it has timestamps in the future, or comes from a revoked host or a replaced CA. `GuardedSearch` applies these rules,
+ * it has timestamps in the future, or comes from a revoked host or a replaced CA. `TrustedChainSearch` applies these rules,
  * and this file collects the facts for them.
  */
 import { authoritiesOf, type ChainSearch, type GenerationRecord, type ObjectStore } from "@patina/checkpoint";
-import { GuardedSearch } from "./guarded-search.js";
+import { TrustedChainSearch } from "./guarded-search.js";
 import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
 
 /**
- * Wraps `search` in a `GuardedSearch`. `nowMs` is the time by the object store's clock. `operatorRestore` is the record
+ * Wraps `search` in a `TrustedChainSearch`. `nowMs` is the time by the object store's clock. `operatorRestore` is the record
  * of an operator's last restore, if any.
  */
 export async function onlyTrusted(
   search: ChainSearch,
   { start, objects, nowMs }: { readonly start: StartOptions; readonly objects: ObjectStore; readonly nowMs: number },
   operatorRestore: GenerationRecord | undefined,
-): Promise<GuardedSearch> {
+): Promise<TrustedChainSearch> {
   const { cluster } = start;
   // If the store's clock is slow, valid timestamps would seem to lie in the future. The search allows for this lag.
   const agentNowMs = start.wallMs?.() ?? 0;
   const storeClockBehindMs = Math.max(0, agentNowMs - nowMs);
   const replacedCas = (await authoritiesOf(objects, cluster)).ended;
-  return new GuardedSearch(search, {
+  return new TrustedChainSearch(search, {
     cluster,
     clock: { nowMs, behindMs: storeClockBehindMs },
     ended: replacedCas,

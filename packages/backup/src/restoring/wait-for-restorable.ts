@@ -5,7 +5,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import { isDamage, type ObjectStore, recordedGeneration } from "@patina/checkpoint";
+import { isDamage, type ObjectStore, highestRecordedGeneration } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
 import { prepareDataDir } from "./restore-at-start.js";
 import { isAnyRunning } from "./running-seeds.js";
@@ -89,7 +89,7 @@ class ChangeWatch {
   async #pollForChange(): Promise<boolean> {
     const { cluster, seeds = [] } = this.#start;
     const before = this.#lastPoll;
-    const generation = await recordedGeneration(this.#objects, cluster); // Rises with each restore by an operator.
+    const generation = await highestRecordedGeneration(this.#objects, cluster); // Rises with each restore by an operator.
     const isSeedRunning = await isAnyRunning(seeds);
     this.#lastPoll = { generation, isSeedRunning };
     if (before === undefined) return false;

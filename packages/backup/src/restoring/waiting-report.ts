@@ -2,7 +2,7 @@
  * Writes to the object store why a starting agent cannot restore its cluster's newest checkpoint. The agent has no open
  * port yet, so this is how members learn of the damage. The report is renewed once a minute while the agent waits.
  */
-import { newestGeneration, noteWaiting, type ObjectStore, WAITING_PERIOD_MS } from "@patina/checkpoint";
+import { highestGenerationInUse, writeWaitingReason, type ObjectStore, WAITING_PERIOD_MS } from "@patina/checkpoint";
 
 export class WaitingReport {
   readonly #objects: ObjectStore;
@@ -33,7 +33,7 @@ export class WaitingReport {
     if (period === this.#reportedPeriod) return;
     this.#reportedPeriod = period;
     // A cluster's generation starts at 1, and rises with each restore by an operator.
-    const generation = Math.max(1, await newestGeneration(this.#objects, this.#cluster));
-    await noteWaiting(this.#objects, this.#cluster, { generation, triedAtMs, reason }, nowMs);
+    const generation = Math.max(1, await highestGenerationInUse(this.#objects, this.#cluster));
+    await writeWaitingReason(this.#objects, this.#cluster, { generation, triedAtMs, reason }, nowMs);
   }
 }

@@ -1,6 +1,6 @@
 /** The edges of the bounds, which tests on real clocks cannot hit. */
 import { expect, test } from "vitest";
-import { ACTIONS, decide } from "./decide.js";
+import { ACTIONS, decideRowRewrite } from "./decide.js";
 
 test.each([
   [10n, 1, { kind: "write", unlessAfter: 10n }],
@@ -21,6 +21,6 @@ test.each([
   };
   for (const values of [[2n], undefined]) {
     const present = { values, stamp: { hlc, epoch } };
-    expect(decide({ ...row, present }, { actions: ACTIONS, mayHandOver: true })).toMatchObject(expected);
+    expect(decideRowRewrite({ ...row, present }, { actions: ACTIONS, mayHandOver: true })).toMatchObject(expected);
   }
 });

@@ -69,7 +69,7 @@ export type Decision =
 
 export const ACTIONS: readonly Action[] = ["insert", "update", "delete"];
 
-export function decide(row: RowCase, rules: Rules): Decision {
+export function decideRowRewrite(row: RowCase, rules: Rules): Decision {
   const { wanted, present, bounds, owners } = row;
   const writeAction = present.values === undefined ? "insert" : "update";
   const action = wanted === undefined ? "delete" : writeAction;

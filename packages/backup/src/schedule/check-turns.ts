@@ -3,7 +3,7 @@
  * is its turn. All members compute the same order, so they need no coordination. If two members disagree and both
  * check, that costs only a few extra requests.
  */
-import { turnOf } from "@patina/checkpoint";
+import { countMembersAhead } from "@patina/checkpoint";
 
 const CHECK_EVERY_MS = 5 * 60_000;
 
@@ -21,10 +21,12 @@ export class CheckTurns {
   }
 
   /** Returns true on the first call in each period in which this member has the turn. `nowMs` is the store's time. */
-  take(nowMs: number): boolean {
+  tryTakeTurn(nowMs: number): boolean {
     const period = Math.floor(nowMs / CHECK_EVERY_MS);
     if (period === this.#period) return false;
     this.#period = period;
-    return turnOf(this.#self, [this.#self, ...this.#others()], this.#cluster, { work: "check", period }) === 0;
+    return (
+      countMembersAhead(this.#self, [this.#self, ...this.#others()], this.#cluster, { work: "check", period }) === 0
+    );
   }
 }

@@ -3,7 +3,7 @@
  * same order for the period. The first two try to create the same record in the object store, called a claim, and the
  * winner does the job.
  */
-import { claimPeriod, type ObjectStore, turnOf, type Work } from "@patina/checkpoint";
+import { claimPeriod, type ObjectStore, countMembersAhead, type Work } from "@patina/checkpoint";
 
 /** A claim expires after this time, which is longer than a test restore or pruning takes. */
 const CLAIM_TTL_MS = 60 * 60_000;
@@ -42,7 +42,7 @@ export class JobClaims {
     const { objects, cluster, self, others } = this.#options;
     if (this.#settled.get(work) === period) return false;
     // Only the first two members in the order try to claim the job. The second covers for the first.
-    if (turnOf(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
+    if (countMembersAhead(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
     if (nowMs < (this.#heldOffUntilMs.get(work) ?? 0)) return false;
     // Set before the request, so that the pause stays in force only if the request throws.
     this.#heldOffUntilMs.set(work, nowMs + HOLD_OFF_MS);

@@ -5,7 +5,7 @@
  * - A report from a starting agent. If its real restore has failed, that agent writes the reason to the store, and
  *   waits for a repair.
  */
-import { isOutage, manifestKey, partsOfId, probeKey, readWaiting, verifyCheckpoint } from "@patina/checkpoint";
+import { isOutage, manifestKey, partsOfId, probeKey, readWaitingReason, verifyCheckpoint } from "@patina/checkpoint";
 import type { AnnouncedCheckpoints } from "./announced.js";
 import type { UpkeepOptions } from "./upkeep-options.js";
 
@@ -28,7 +28,7 @@ export async function findDamage(
     await objects.putIfAbsent(probeKey(cluster.name, "upkeep"), Buffer.from('{"fmt":1}'));
     return checkObjects(options, newest);
   });
-  const waiting = await readWaiting(objects, cluster.name, { generation: cluster.generation, nowMs });
+  const waiting = await readWaitingReason(objects, cluster.name, { generation: cluster.generation, nowMs });
   // A new full checkpoint may have repaired the damage, but the waiting agent repeats its report until it tries again.
   const isReportCurrent = waiting !== undefined && waiting.triedAtMs > (partsOfId(base ?? "")?.takenAtMs ?? 0);
   return damage ?? (isReportCurrent ? waiting.reason : undefined);

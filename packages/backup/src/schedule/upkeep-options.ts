@@ -21,13 +21,13 @@ export interface UpkeepOptions {
   /** Returns the ids of the revoked nodes. The store must hold a notice of each revocation. */
   readonly revoked: () => readonly string[];
   /** False if this host was revoked, its CA was replaced, or the store belongs to another fleet. */
-  readonly isEntitled: () => boolean;
+  readonly mayUseStore: () => boolean;
   /** Describes the damage if this agent could not restore the backup at startup, and copied a member's data instead. */
   readonly damageAtStart?: string | undefined;
   readonly drill: (id: string) => Promise<Proof>;
   /** Takes a base, and announces it to all members. */
   readonly takeBase: () => Promise<unknown>;
   /** Called if metadata records were missing or damaged. */
-  readonly onRecords: (kept: KeptRecords) => void;
+  readonly onMissingOrDamagedRecords: (kept: KeptRecords) => void;
   readonly onFailed: (work: "take" | "drill" | "check", error: unknown) => void;
 }

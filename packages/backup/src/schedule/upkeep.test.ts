@@ -6,7 +6,7 @@ import { AppError } from "@patina/base";
 import {
   guardWrites,
   manifestKey,
-  noteWaiting,
+  writeWaitingReason,
   type ObjectStore,
   openObjectStore,
   readManifest,
@@ -151,7 +151,7 @@ test("an agent that waits gets one base, however long it repeats its note", asyn
   const waiting = { generation: 1, triedAtMs: region.nowMs + 1000, reason: "a bit was flipped" };
   for (let periods = 0; periods < 3; periods++) {
     region.nowMs += 5 * MINUTE;
-    await noteWaiting(region.bucket, CLUSTER, waiting, region.nowMs);
+    await writeWaitingReason(region.bucket, CLUSTER, waiting, region.nowMs);
     await member.maintain(0);
   }
   expect([member.upkeep.fault, member.repairs]).toEqual([undefined, [expect.stringContaining("a bit was flipped")]]);

@@ -8,7 +8,7 @@
  * A member that finds a problem reports it to `patina status`, and repeats the steps out of turn until it is solved.
  */
 import { asAppError } from "@patina/base";
-import { isOutage, keepRecords, type Proof } from "@patina/checkpoint";
+import { isOutage, backUpAndRecreateRecords, type Proof } from "@patina/checkpoint";
 import type { StoreClock } from "../store-clock.js";
 import { type AnnouncedCheckpoints, announcedIn } from "./announced.js";
 import { Backoff } from "./backoff.js";
@@ -59,7 +59,7 @@ export class Upkeep {
 
   /** Runs the check if it is this member's turn, or if a known problem is due for another attempt. Never throws. */
   async doWhatIsDue(clock: Pick<StoreClock, "estimateMs">): Promise<void> {
-    const { cluster, notes, isEntitled, onFailed } = this.#options;
+    const { cluster, notes, mayUseStore: isEntitled, onFailed } = this.#options;
     const nowMs = clock.estimateMs();
     // The newest checkpoints that members have announced. Each step reads them again, because they keep changing.
     const announced = (): AnnouncedCheckpoints => announcedIn(notes(), cluster.generation, clock.estimateMs());
@@ -80,17 +80,17 @@ export class Upkeep {
 
   #isDue(nowMs: number): boolean {
     if (this.fault !== undefined || this.#damageAtStart !== undefined) return this.#checkBackoff.isOver(nowMs);
-    return this.#turns.take(nowMs);
+    return this.#turns.tryTakeTurn(nowMs);
   }
 
   async #checkAndRepair(announced: () => AnnouncedCheckpoints, nowMs: number): Promise<void> {
     if (this.#damageAtStart !== undefined) this.#repair.onDamageFound(this.#damageAtStart, announced().base, nowMs);
     this.#damageAtStart = undefined;
-    const { objects, cluster, revoked, onRecords } = this.#options;
+    const { objects, cluster, revoked, onMissingOrDamagedRecords: onRecords } = this.#options;
     await this.#checkNewest(announced, nowMs);
     const isReplaced = await this.#repair.replaceDamagedBase(announced(), nowMs);
     if (isReplaced) await this.#checkNewest(announced, nowMs);
-    const records = await keepRecords(objects, cluster.name, revoked());
+    const records = await backUpAndRecreateRecords(objects, cluster.name, revoked());
     if (records.putBack.length + records.damaged.length > 0) onRecords(records);
   }
 

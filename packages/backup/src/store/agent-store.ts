@@ -14,19 +14,25 @@ import { AppError, asAppError } from "@patina/base";
 import {
   readIncomingMove,
   type CheckpointStore,
-  ignoredProxy,
+  ignoredProxyWarning,
   type KeyRing,
   readMoveMarker,
   openObjectStore,
   parseKeyRing,
   readKeyRing,
-  unfinishedMove,
+  unfinishedMoveError,
 } from "@patina/checkpoint";
 import type { Logger } from "@patina/telemetry";
 import { writeProbe } from "../checkpoints.js";
 import { CreateOnlyWatch } from "./create-only-watch.js";
 import { openStore, S3_LIMITS } from "./open-store.js";
-import { dropSettledNote, noteMove, type StoreConfig, type StoreLocation, storeLocationOf } from "./store-setting.js";
+import {
+  deleteMoveNoteIfObsolete,
+  writeMoveNote,
+  type StoreConfig,
+  type StoreLocation,
+  storeLocationOf,
+} from "./store-setting.js";
 import { StoreWatch } from "./store-watch.js";
 import { SwitchingStore } from "./switching-store.js";
 
@@ -58,9 +64,9 @@ export class AgentStore implements CheckpointStorePort {
     // The store and its watch refer to each other, but neither callback runs during construction.
     this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
     this.objects = this.#switching;
-    // `keepKey` is the watch's periodic check. Before each check, pick up a changed URL or key file.
-    const reopenAndKeepKey = async () => this.#queueReopen().then(async () => this.objects.keepKey());
-    this.watch = new StoreWatch({ keepKey: reopenAndKeepKey }, log);
+    // `maintainKeyRecords` is the watch's periodic check. Before each check, pick up a changed URL or key file.
+    const reopenAndKeepKey = async () => this.#queueReopen().then(async () => this.objects.maintainKeyRecords());
+    this.watch = new StoreWatch({ maintainKeyRecords: reopenAndKeepKey }, log);
     this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
 
@@ -68,7 +74,7 @@ export class AgentStore implements CheckpointStorePort {
   static async open(config: Config, log: Logger): Promise<AgentStore> {
     // Delete the move note if the configuration now names the new store. Otherwise, the note overrides the configured
     // store.
-    await dropSettledNote(config).catch((err: unknown) =>
+    await deleteMoveNoteIfObsolete(config).catch((err: unknown) =>
       log.warn({ err }, "cannot delete the note of a store's move"),
     );
     const location = await storeLocationOf(config);
@@ -101,7 +107,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** A warning if the host is configured with a proxy that requests to this store do not use. */
   get ignoredProxy(): string | undefined {
-    return ignoredProxy(this.location.store);
+    return ignoredProxyWarning(this.location.store);
   }
 
   /**
@@ -153,14 +159,14 @@ export class AgentStore implements CheckpointStorePort {
   async #pause(): Promise<void> {
     if (!(await this.#discoverMoveMarker())) throw this.#notMovedError();
     this.watch.checkSoon();
-    await this.#switching.settle();
+    await this.#switching.waitForPendingWrites();
   }
 
   /** Makes `objects` look for the move marker, and returns whether the marker exists. */
   async #discoverMoveMarker(): Promise<boolean> {
     try {
-      // `keepKey` reads the store's key records. The marker lies beside those records, and makes `keepKey` throw.
-      await this.objects.keepKey();
+      // `maintainKeyRecords` reads the store's key records. The marker lies beside those records, and makes `maintainKeyRecords` throw.
+      await this.objects.maintainKeyRecords();
       return false;
     } catch (thrown) {
       const error = asAppError(thrown);
@@ -175,9 +181,9 @@ export class AgentStore implements CheckpointStorePort {
     // If the old store were still open, an operator could start a restore in it, which a switched agent would miss.
     if ((await readMoveMarker(openObjectStore(former, FAIL_FAST))) === undefined) throw this.#notMovedError();
     const copyProgress = await readIncomingMove(openObjectStore(store, FAIL_FAST));
-    if (copyProgress.state !== "done") throw unfinishedMove({ url: store }, copyProgress);
+    if (copyProgress.state !== "done") throw unfinishedMoveError({ url: store }, copyProgress);
     await this.#writeTestObject(store, ring);
-    await noteMove(this.#config, store, ring); // Writes the local move note, which `#reopenIfChanged` then reads.
+    await writeMoveNote(this.#config, store, ring); // Writes the local move note, which `#reopenIfChanged` then reads.
     await this.#queueReopen();
     this.#log.info({ former, store }, "this agent has switched to another checkpoint store");
     await this.watch.check();

@@ -51,7 +51,7 @@ export class CreateOnlyWatch {
 
   /** The message for `patina status`, or undefined if all is well. All agents produce the same text. */
   get fault(): string | undefined {
-    const fault = this.#objects.createOnly?.fault;
+    const fault = this.#objects.createOnly?.lastOverwriteError;
     if (fault === undefined) return undefined;
     return `${fault.message}. Checkpoints continue, but restore commands refuse this URL. To accept the store and run one restore at a time, run \`patina fleet init --checkpoints '${String(fault.details["accepting"])}'\` and \`patina fleet renew\`, and join each host with its new file`;
   }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { checkpointConfigSchema } from "../config.js";
-import { dropSettledNote, noteMove, type StoreConfig, storeLocationOf } from "./store-setting.js";
+import { deleteMoveNoteIfObsolete, writeMoveNote, type StoreConfig, storeLocationOf } from "./store-setting.js";
 
 test("the note of a move takes a URL with other parameters for the same store", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-store-setting-"));
@@ -13,11 +13,11 @@ test("the note of a move takes a URL with other parameters for the same store", 
     node_dir: join(dir, "node"),
     checkpoint: checkpointConfigSchema.parse({ store }),
   });
-  await noteMove(naming("s3://former"), "s3://next", undefined);
+  await writeMoveNote(naming("s3://former"), "s3://next", undefined);
   const [outdated, settled] = [naming("s3://former?create_only=0"), naming("s3://next?create_only=0")];
-  await dropSettledNote(outdated);
+  await deleteMoveNoteIfObsolete(outdated);
   expect((await storeLocationOf(outdated)).store).toBe("s3://next");
   expect((await storeLocationOf(settled)).store).toBe("s3://next?create_only=0");
-  await dropSettledNote(settled);
+  await deleteMoveNoteIfObsolete(settled);
   expect(readdirSync(dir)).toEqual([]);
 });

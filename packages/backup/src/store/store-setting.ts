@@ -85,7 +85,7 @@ async function findKeyFile(config: StoreConfig, keyName: string): Promise<string
 }
 
 /** Records a move. The key file is written first, so an interruption cannot leave a note without its key file. */
-export async function noteMove(config: StoreConfig, store: string, ring: KeyRing | undefined): Promise<void> {
+export async function writeMoveNote(config: StoreConfig, store: string, ring: KeyRing | undefined): Promise<void> {
   const previousNote = await readNote(config);
   const earlierStores = previousNote === undefined ? [] : [previousNote.store, ...previousNote.replaces];
   const replaces = [...new Set([config.checkpoint.store, ...earlierStores])];
@@ -99,7 +99,7 @@ export async function noteMove(config: StoreConfig, store: string, ring: KeyRing
  * Deletes the note and the copy of the key file, once the configuration names the new store and its key file.
  * Otherwise, the copy would keep keys on the disk after a rotation has retired them.
  */
-export async function dropSettledNote(config: StoreConfig): Promise<void> {
+export async function deleteMoveNoteIfObsolete(config: StoreConfig): Promise<void> {
   const note = await readNote(config);
   const { keyFile } = await storeLocationOf(config);
   if (note === undefined || !isSameStore(note.store, config.checkpoint.store)) return;

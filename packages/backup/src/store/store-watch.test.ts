@@ -7,7 +7,7 @@ import { StoreWatch } from "./store-watch.js";
 test("a slow success does not hide a later failure", async () => {
   const requests: { resolve: (result: undefined) => void; reject: (error: Error) => void }[] = [];
   const keepKey = () => new Promise<undefined>((resolve, reject) => void requests.push({ resolve, reject }));
-  const watch = new StoreWatch({ keepKey }, createLogger("silent", "test"));
+  const watch = new StoreWatch({ maintainKeyRecords: keepKey }, createLogger("silent", "test"));
   const [slow, later] = [watch.check(), watch.check()];
   requests[1]?.reject(new AppError("checkpoint-damaged", "the key record is damaged"));
   await later;

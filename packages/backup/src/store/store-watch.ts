@@ -21,7 +21,7 @@ const FAILED_PAUSE_MS = 60_000;
 const NOT_SHORTENED = Infinity;
 
 export class StoreWatch {
-  readonly #objects: Pick<CheckpointStore, "keepKey">;
+  readonly #objects: Pick<CheckpointStore, "maintainKeyRecords">;
   readonly #log: Logger;
   #stop: Stop | undefined;
   #checkedAtMs = -Infinity;
@@ -30,7 +30,7 @@ export class StoreWatch {
   #fault: string | undefined;
   #latestCheckNumber = 0;
 
-  constructor(objects: Pick<CheckpointStore, "keepKey">, log: Logger) {
+  constructor(objects: Pick<CheckpointStore, "maintainKeyRecords">, log: Logger) {
     this.#objects = objects;
     this.#log = log;
   }
@@ -61,7 +61,7 @@ export class StoreWatch {
     const checkNumber = ++this.#latestCheckNumber;
     try {
       // `keepKey` throws if the store can no longer be opened, and otherwise renews the key records.
-      const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
+      const { written, damaged, isRepair } = (await this.#objects.maintainKeyRecords()) ?? {};
       // Checks can overlap. If a newer check has started, this older success must not clear the newer check's fault.
       if (checkNumber === this.#latestCheckNumber) this.#fault = undefined;
       if (isRepair === true)

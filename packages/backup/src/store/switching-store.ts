@@ -34,7 +34,7 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   /** Resolves when all writes that are in progress have finished. */
-  async settle(): Promise<void> {
+  async waitForPendingWrites(): Promise<void> {
     await Promise.allSettled(this.#writes);
   }
 
@@ -73,8 +73,8 @@ export class SwitchingStore implements CheckpointStore {
     return this.#currentStore.contentName(sha256);
   }
 
-  async keepKey(): ReturnType<CheckpointStore["keepKey"]> {
-    return this.#currentStore.keepKey();
+  async maintainKeyRecords(): ReturnType<CheckpointStore["maintainKeyRecords"]> {
+    return this.#currentStore.maintainKeyRecords();
   }
 
   /**

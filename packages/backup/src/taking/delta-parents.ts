@@ -41,7 +41,7 @@ export class DeltaParents {
     const baseTakenAtMs = announced.findLast((note) => note.level === "base")?.atMs ?? 0;
     // Replicas have diverged if they have the same transactions but different rows. A base that was taken before the
     // divergence was found may contain the wrong rows, so no further delta may build on that base.
-    const hasDivergedSinceBase = !divergence.isSound(baseTakenAtMs);
+    const hasDivergedSinceBase = !divergence.allowsDeltaOnBaseFrom(baseTakenAtMs);
     if (hasDivergedSinceBase) return undefined;
     const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));
     if (id === undefined) return undefined;

@@ -14,7 +14,7 @@ export class DeltaThread {
   }
 
   /** Writes the changes since a checkpoint to the new file `deltaPath`. `since` is that checkpoint's version vector. */
-  async takeDelta(since: Readonly<Record<string, string>>, deltaPath: string): Promise<Delta> {
+  async writeChangesSince(since: Readonly<Record<string, string>>, deltaPath: string): Promise<Delta> {
     return (await this.#thread.ask({ kind: "take-delta", since, deltaPath })) as Delta;
   }
 

@@ -4,7 +4,7 @@
  */
 import { workerData } from "node:worker_threads";
 import { parseHoldings } from "@patina/base";
-import { countBeyond, takeDelta } from "@patina/database";
+import { countRowsSinceCheckpoint, takeDelta } from "@patina/database";
 import { serveRequests, lowerThreadPriority } from "@patina/system";
 import type { DeltaRequest } from "./protocol.js";
 
@@ -12,7 +12,9 @@ const { path } = workerData as { path: string };
 
 function perform(request: DeltaRequest): unknown {
   const since = parseHoldings(request.since);
-  return request.kind === "take-delta" ? takeDelta(path, since, request.deltaPath) : countBeyond(path, since);
+  return request.kind === "take-delta"
+    ? takeDelta(path, since, request.deltaPath)
+    : countRowsSinceCheckpoint(path, since);
 }
 
 lowerThreadPriority();

@@ -20,16 +20,16 @@ beforeEach(() => {
 });
 
 test("no checkpoint is taken until every live peer has the same rows again, and the next delta needs a newer base", () => {
-  expect([divergence.isSound(0), divergence.refuse()]).toEqual([true, undefined]);
+  expect([divergence.allowsDeltaOnBaseFrom(0), divergence.throwIfDiverged()]).toEqual([true, undefined]);
   for (const event of [differs("a"), differs("b"), memberIs("a", "dead")]) divergence.onEvent(event);
-  expect(() => divergence.refuse()).toThrow("member b has the same versions but different rows");
+  expect(() => divergence.throwIfDiverged()).toThrow("member b has the same versions but different rows");
   nowMs = 2000;
   divergence.onEvent({ kind: "agreed", peer: "b", isAgain: true });
-  divergence.refuse();
-  expect([divergence.isSound(1999), divergence.isSound(2001)]).toEqual([false, true]);
+  divergence.throwIfDiverged();
+  expect([divergence.allowsDeltaOnBaseFrom(1999), divergence.allowsDeltaOnBaseFrom(2001)]).toEqual([false, true]);
 });
 
 test("members that leave and were equal change nothing", () => {
   for (const event of [memberIs("a", "dead"), memberIs("a", "alive")]) divergence.onEvent(event);
-  expect(divergence.isSound(0)).toBe(true);
+  expect(divergence.allowsDeltaOnBaseFrom(0)).toBe(true);
 });

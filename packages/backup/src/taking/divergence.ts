@@ -47,7 +47,7 @@ export class Divergence {
   }
 
   /** Throws `divergence` while a live peer has different rows. */
-  refuse(): void {
+  throwIfDiverged(): void {
     const [peer] = this.#divergedPeers;
     if (peer === undefined) return;
     throw new AppError(
@@ -61,7 +61,7 @@ export class Divergence {
   }
 
   /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */
-  isSound(baseTakenAtMs: number): boolean {
+  allowsDeltaOnBaseFrom(baseTakenAtMs: number): boolean {
     // If the clock was set back, move the limit to the present. Otherwise no new base would count as later.
     if (isFutureDated(this.#needsBaseAfterMs, this.#nowMs())) this.#needsBaseAfterMs = this.#nowMs();
     return baseTakenAtMs > this.#needsBaseAfterMs;

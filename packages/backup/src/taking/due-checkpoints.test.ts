@@ -38,11 +38,11 @@ test("one member takes the first base, and another takes over after 30 seconds w
   const begun: string[] = [];
   const members = MEMBERS.map((self) =>
     region.member(self, {
-      base: async () => {
+      takeBase: async () => {
         begun.push(self);
         throw new Error("this member died");
       },
-      delta: async () => "base",
+      takeDelta: async () => "base",
       isTakingBase: false,
     }),
   );
@@ -66,8 +66,8 @@ test("a member that already takes a base for an operator takes deltas, and no se
   const region = new Region();
   const levels: Level[] = [];
   const member = region.member("a", {
-    base: async () => expect.unreachable("a second base"),
-    delta: async (level) => {
+    takeBase: async () => expect.unreachable("a second base"),
+    takeDelta: async (level) => {
       levels.push(level);
       return "base";
     },
@@ -87,11 +87,11 @@ test("a base is taken outside its schedule when no delta can follow the newest c
   region.nowMs += 10_000;
   let bases = 0;
   const member = region.member("a", {
-    base: async () => {
+    takeBase: async () => {
       bases++;
       return {} as Manifest;
     },
-    delta: async () => "base",
+    takeDelta: async () => "base",
     isTakingBase: false,
   });
   await member.takeBase();
@@ -108,7 +108,11 @@ test("a base is taken outside its schedule when no delta can follow the newest c
 test("a claim from before the store's clock was set back does not hold up the next base", async () => {
   const region = new Region();
   const base = async (): Promise<never> => Promise.reject(new Error("begun"));
-  const member = region.member(MEMBERS[0] ?? "", { base, delta: async () => "base", isTakingBase: false });
+  const member = region.member(MEMBERS[0] ?? "", {
+    takeBase: base,
+    takeDelta: async () => "base",
+    isTakingBase: false,
+  });
   await expect(member.takeBase()).rejects.toThrow("begun");
   region.notes = [BASE];
   region.nowMs -= 2 * 3_600_000;
@@ -131,8 +135,8 @@ test("longer deltas go on once a base has been due for an hour, so that the chai
   region.notes = [BASE];
   const levels: Level[] = [];
   const member = region.member("a", {
-    base: async () => expect.unreachable(),
-    delta: async (level) => (levels.push(level), "unchanged"),
+    takeBase: async () => expect.unreachable(),
+    takeDelta: async (level) => (levels.push(level), "unchanged"),
     isTakingBase: false,
   });
   for (const minutes of [1440, 59, 2]) {

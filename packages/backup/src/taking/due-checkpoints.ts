@@ -14,14 +14,14 @@ import {
   type Manifest,
   type ObjectStore,
   type ScheduleConfig,
-  turnOf,
+  countMembersAhead,
 } from "@patina/checkpoint";
 import { type DueLevelsOptions, DueLevels } from "./due-levels.js";
 import type { CheckpointWriter } from "./taking.js";
 
 export interface DueCheckpointsOptions extends DueLevelsOptions {
   readonly objects: ObjectStore;
-  readonly taking: Pick<CheckpointWriter, "base" | "delta" | "isTakingBase">;
+  readonly taking: Pick<CheckpointWriter, "takeBase" | "takeDelta" | "isTakingBase">;
   readonly self: string;
   /** The other live members. */
   readonly others: () => readonly string[];
@@ -76,7 +76,7 @@ export class DueCheckpoints {
   /** If the delta cannot build on the newest base, this tells the schedule, which then makes a new base urgent. */
   async #writeDelta(level: Due["level"]): Promise<void> {
     const baseMs = this.#schedule.newestBaseMs();
-    const manifestOrReason = await this.#options.taking.delta(level);
+    const manifestOrReason = await this.#options.taking.takeDelta(level);
     this.#schedule.onDeltaAttempted({ baseMs, needsNewBase: manifestOrReason === "base" });
     const wasTaken = typeof manifestOrReason !== "string";
     if (wasTaken) await this.#options.onTaken(manifestOrReason);
@@ -93,7 +93,7 @@ export class DueCheckpoints {
     const isUrgent = this.#schedule.isBaseUrgent;
     if (!isUrgent && !(await this.#waitForTurn(due))) return;
     if (!isSame(due, await this.#schedule.dueBase()) || this.#closing.signal.aborted) return;
-    if (await this.#claim(due, isUrgent ? URGENT_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
+    if (await this.#claim(due, isUrgent ? URGENT_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.takeBase());
   }
 
   /** Records an attempt. Returns false if there has already been one of this kind in the current `d0` period. */
@@ -107,7 +107,7 @@ export class DueCheckpoints {
   /** Waits while the members ahead of this one have their turns. Returns false at once if too many are ahead. */
   async #waitForTurn({ level: work, period }: Due): Promise<boolean> {
     const { self, others, database } = this.#options;
-    const turn = turnOf(self, [self, ...others()], database.cluster.name, { work, period });
+    const turn = countMembersAhead(self, [self, ...others()], database.cluster.name, { work, period });
     if (turn > TURNS_MAX) return false;
     const { signal } = this.#closing;
     if (turn > 0) await delay(turn * this.#config.turnMs, undefined, { signal }).catch(() => undefined);

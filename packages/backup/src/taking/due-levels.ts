@@ -7,7 +7,7 @@
  *   chain of deltas would become too long to restore.
  * - If no delta can be built on the newest base, another base is "urgent", and is due at once.
  */
-import { type Due, dueAt, type Level, LEVELS, partsOfId, type ScheduleConfig } from "@patina/checkpoint";
+import { type Due, checkpointDueAt, type Level, LEVELS, partsOfId, type ScheduleConfig } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { StoreClock } from "../store-clock.js";
 
@@ -76,7 +76,7 @@ export class DueLevels {
   }
 
   async #dueBySchedule(levels?: readonly Level[]): Promise<Due | undefined> {
-    return dueAt(await this.#options.clock.nowMs(), this.#newestMsByLevel(), this.#config, levels);
+    return checkpointDueAt(await this.#options.clock.nowMs(), this.#newestMsByLevel(), this.#config, levels);
   }
 
   /** Returns when the newest announced checkpoint of each level was taken, since an operator's last restore. */

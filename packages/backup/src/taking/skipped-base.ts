@@ -24,12 +24,12 @@ export class SkippedBase {
     if (tip.level === "base" || this.#settled.get(level) === base) return false;
     // The chain need not be read if `tip` directly follows `base`.
     if (tip.parent !== base && !(await this.#buildsOn(base, tip))) return true;
-    this.settle(base, level);
+    this.stopChecking(base, level);
     return false;
   }
 
   /** Stops checking this base for deltas of this level. */
-  settle(base: string, level: Level): void {
+  stopChecking(base: string, level: Level): void {
     this.#settled.set(level, base);
   }
 

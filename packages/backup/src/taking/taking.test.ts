@@ -41,7 +41,7 @@ function openAgent() {
   });
   const write = (row: RowWrite): void => void database.commit([{ kind: "rows", rows: [row] }], nowMs);
   const note = ({ id, level, takenAtMs: atMs }: Manifest): void =>
-    write(database.checkpoints.note({ level, manifest: id, atMs }));
+    write(database.checkpoints.buildWrite({ level, manifest: id, atMs }));
   const deltas = new DeltaThread(databasePath);
   const options = { objects, database, deltas, nodeDir, nodeId, version: "0", heartbeatMs: 300_000 };
   const taking = new CheckpointWriter({
@@ -61,19 +61,19 @@ function openAgent() {
     /** Members do not know of it until `note`. */
     base: async (): Promise<Manifest> => {
       nowMs += 10_000;
-      return taking.base();
+      return taking.takeBase();
     },
     /** Returns the level that was taken. */
     delta: async (level: Level): Promise<string> => {
       nowMs += 10_000;
-      const taken = await taking.delta(level);
+      const taken = await taking.takeDelta(level);
       if (typeof taken === "string") return taken;
       note(taken);
       return taken.level;
     },
     forgetDeletions: (): void => {
       const all = new Map([[database.origin, database.holdings().get(database.origin)?.head ?? 0]]);
-      database.deletions.noteStable(all, database.highWater() + 1n, database.highWater() + 1n);
+      database.deletions.startPurge(all, database.highWater() + 1n, database.highWater() + 1n);
       while (database.maintain(100));
     },
     latestBase: async (): Promise<string | undefined> => (await readChain(objects, "iad", "latest"))[0]?.id,

@@ -57,8 +57,8 @@ export class CheckpointWriter {
    * Takes a base, after waiting for any base in progress. Throws `disk-full`, `not-ready` if this replica is
    * incomplete, or `divergence` if replicas have the same transactions but different rows.
    */
-  async base(): Promise<Manifest> {
-    this.#options.divergence.refuse(); // Throws only while replicas differ.
+  async takeBase(): Promise<Manifest> {
+    this.#options.divergence.throwIfDiverged(); // Throws only while replicas differ.
     return this.#baseRuns.run();
   }
 
@@ -76,8 +76,8 @@ export class CheckpointWriter {
    * Takes a delta, or returns the reason why none was taken. Throws `disk-full` or `divergence`. Calls must not
    * overlap, because deltas share a temporary file. A base may be taken concurrently.
    */
-  async delta(level: Level): Promise<Manifest | NoDeltaReason> {
-    this.#options.divergence.refuse();
+  async takeDelta(level: Level): Promise<Manifest | NoDeltaReason> {
+    this.#options.divergence.throwIfDiverged();
     await this.#options.beforeTaking?.();
     return withTempFile(join(this.#options.nodeDir, DELTA_FILE), async (path) => this.#takeDelta(level, path));
   }
@@ -95,7 +95,7 @@ export class CheckpointWriter {
     if (deltaOnNewerBase !== undefined) return deltaOnNewerBase;
 
     // 2. Write to `path` all transactions except those that the parent has (`holdings`).
-    const delta = await deltas.takeDelta(parent.holdings, path);
+    const delta = await deltas.writeChangesSince(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
     // The remaining failures mean that the parent is too old: either too much has changed since the parent, or the
     // tombstones of rows deleted since then have been purged.
@@ -136,13 +136,13 @@ export class CheckpointWriter {
     const id = this.#parents.newestBaseId(nowMs);
     if (id === undefined || !(await this.#skippedBase.isSkipped(id, parent, level))) return undefined;
     const base = await tryReadManifest(objects, parent.cluster, id);
-    const delta = base && (await deltas.takeDelta(base.holdings, path));
+    const delta = base && (await deltas.writeChangesSince(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#uploadDelta(path, delta.facts, "d2", base);
     // The switch has failed. Deltas keep building on A, because a switch to yet another base might fail too. If this
     // replica only lacks some of B's transactions, the next delta tries again. If B is lost or too old, a retry cannot
     // succeed.
     const isWorthRetrying = delta?.kind === "behind";
-    if (!isWorthRetrying) this.#skippedBase.settle(id, level); // Stops further attempts on this base at this level.
+    if (!isWorthRetrying) this.#skippedBase.stopChecking(id, level); // Stops further attempts on this base at this level.
     await rm(path, { force: true });
     return undefined;
   }
@@ -155,7 +155,7 @@ export class CheckpointWriter {
     await rm(path, { force: true });
     const parent = await this.#parents.find("d0", nowMs);
     if (parent === undefined) return NEEDS_BASE;
-    const delta = await this.#options.deltas.takeDelta(parent.holdings, path);
+    const delta = await this.#options.deltas.writeChangesSince(parent.holdings, path);
     const canUpload = delta.kind === "delta" && (await this.#parents.existsInStore(parent));
     return canUpload ? this.#uploadDelta(path, delta.facts, "d0", parent) : NEEDS_BASE;
   }

@@ -27,7 +27,7 @@ export interface CheckpointWriterOptions {
    * Guards against replicas that have the same transactions but different rows. `refuse` throws while that is so, and
    * `isSound` says whether a base is recent enough to be unaffected.
    */
-  readonly divergence: Pick<Divergence, "refuse" | "isSound">;
+  readonly divergence: Pick<Divergence, "throwIfDiverged" | "allowsDeltaOnBaseFrom">;
   /** Awaited before each checkpoint. */
   readonly beforeTaking?: () => Promise<void>;
   /** Called if an announced checkpoint's manifest is missing from the object store or damaged. */

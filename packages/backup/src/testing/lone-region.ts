@@ -19,7 +19,7 @@ import {
   type ObjectStore,
   openCheckpointStore,
   openObjectStore,
-  postNotices,
+  postRevocationNotices,
   type Proof,
 } from "@patina/checkpoint";
 import { type CheckpointNote, queryImage, ReplicatedDatabase } from "@patina/database";
@@ -54,7 +54,7 @@ const NODE = "1".repeat(32);
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, body TEXT);";
 const ignore = (): void => undefined;
 
-type Opened = ObjectStore & Pick<CheckpointStore, "keepKey">;
+type Opened = ObjectStore & Pick<CheckpointStore, "maintainKeyRecords">;
 
 export type Harm = "flip a bit" | "cut it short" | "delete it";
 
@@ -82,7 +82,7 @@ export class LoneRegion {
     const objects = await openCheckpointStore(this.bucket.url, { keyFile: this.keyFile, entropy: newBytes });
     const refusal = new AppError("object-store-access-denied", "a writer cannot delete");
     const writer = { ...guardWrites(objects, async () => undefined), delete: async () => Promise.reject(refusal) };
-    return { ...writer, keepKey: async () => objects.keepKey() };
+    return { ...writer, maintainKeyRecords: async () => objects.maintainKeyRecords() };
   }
 
   /** Gives the store the records of a rotation and of a revocation. */
@@ -90,7 +90,7 @@ export class LoneRegion {
     const objects = await this.open();
     for (const authorities of [["first"], ["first", "second"], ["second"]])
       await claimStore(objects, CLUSTER, { authorities, issuer: authorities[0], nodes: [] });
-    await postNotices(objects, CLUSTER, [REVOKED]);
+    await postRevocationNotices(objects, CLUSTER, [REVOKED]);
   }
 
   /** Starts the member, or starts it again with its disk. */
@@ -200,20 +200,20 @@ export class Member {
     const always = (): boolean => true;
     this.lostWrites = new LostWritesWatch({
       ...{ ...work, database, clock, nodeDir },
-      ...{ takesTurns: true, hasSynced: always, isEntitled: always },
+      ...{ takesTurns: true, hasSynced: always, mayUseStore: always },
     });
     this.upkeep = new Upkeep({
       ...work,
       openAfresh: async () => region.open(),
       revoked: () => [REVOKED],
-      isEntitled: () => true,
+      mayUseStore: () => true,
       drill: async (which) => this.#drill(which, nodeDir),
       takeBase: async () => {
         this.repairs.push(this.upkeep.fault);
         await this.before("base");
         await this.take("base");
       },
-      onRecords: ({ putBack, damaged }) => this.records.push(...putBack, ...damaged),
+      onMissingOrDamagedRecords: ({ putBack, damaged }) => this.records.push(...putBack, ...damaged),
       ...more,
     });
     this.#maintenance = new CheckpointMaintenance({
@@ -247,7 +247,7 @@ export class Member {
 
   async take(level: Level): Promise<Manifest> {
     this.#region.nowMs += 1000;
-    const taken = level === "base" ? await this.#taking.base() : await this.#taking.delta(level);
+    const taken = level === "base" ? await this.#taking.takeBase() : await this.#taking.takeDelta(level);
     if (typeof taken === "string") throw new Error(`no delta: ${taken}`);
     this.#noteTaken(taken);
     return taken;
@@ -259,7 +259,7 @@ export class Member {
     await this.lostWrites.doWhatIsDue();
     await this.#maintenance.doWhatIsDue(this.#clock);
     await this.upkeep.doWhatIsDue(this.#clock);
-    await this.#objects.keepKey(); // As `StoreWatch` does.
+    await this.#objects.maintainKeyRecords(); // As `StoreWatch` does.
   }
 
   /** After that time, does all that is due. */
@@ -281,12 +281,12 @@ export class Member {
     await this.before("drill");
     const where = { cluster: CLUSTER, nodeDir, nodeId: NODE, livePath: join(nodeDir, "state.db") };
     const proof = await drill({ ...where, objects: await this.#region.open(), which, monotonicMs: () => 0 });
-    this.commit(this.database.checkpoints.note({ level: "verified", manifest: proof.base, atMs: proof.atMs }));
+    this.commit(this.database.checkpoints.buildWrite({ level: "verified", manifest: proof.base, atMs: proof.atMs }));
     return proof;
   }
 
   #noteTaken({ id, level, takenAtMs: atMs }: Manifest): void {
-    this.commit(this.database.checkpoints.note({ level, manifest: id, atMs }));
+    this.commit(this.database.checkpoints.buildWrite({ level, manifest: id, atMs }));
   }
 
   commit(row: RowWrite): void {

@@ -36,7 +36,7 @@ export class AuditRounds {
     this.#config = config;
   }
 
-  get underWay(): AuditRequest | undefined {
+  get requestInFlight(): AuditRequest | undefined {
     return this.#underWay;
   }
 
@@ -48,7 +48,7 @@ export class AuditRounds {
    * The request for the next round, or for the start of a new audit. `to` is the router's position in the region's
    * order of preference, and `summary` is the publisher's own list of the region's apps.
    */
-  request(to: number, summary: Summary): AuditRequest {
+  startNextRequest(to: number, summary: Summary): AuditRequest {
     const [parts] = this.#rounds;
     this.#underWay = parts === undefined ? this.#startAudit(to, summary) : { kind: "read-index", to, parts };
     return this.#underWay;
@@ -94,8 +94,8 @@ export class AuditRounds {
     }
   }
 
-  /** Completes a round. Returns false if `forget` was called while its request was in flight. */
-  onRows(): boolean {
+  /** Completes a round. Returns false if `discardRemaining` was called while its request was in flight. */
+  tryCompleteRound(): boolean {
     this.#underWay = undefined;
     if (!this.hasRounds) return false;
     this.#rounds.shift();
@@ -103,7 +103,7 @@ export class AuditRounds {
     return true;
   }
 
-  /** Handles a failed request, which the next call of `request` repeats. */
+  /** Handles a failed request, which the next call of `startNextRequest` repeats. */
   onFailed(): void {
     this.#underWay = undefined;
   }
@@ -111,7 +111,7 @@ export class AuditRounds {
   /**
    * Discards the remaining rounds when the publisher changes, because the earlier differences are no longer meaningful.
    */
-  forget(): void {
+  discardRemaining(): void {
     this.#rounds = [];
   }
 }

@@ -24,7 +24,7 @@ export class Auditor {
   readonly #keeper: SummaryKeeper;
   /** Queues the rows to publish, and chooses the router for the next request. */
   readonly #outbox: Outbox;
-  /** Builds the audit's requests. It remembers the request in flight (`underWay`) and the remaining rounds. */
+  /** Builds the audit's requests. It remembers the request in flight (`requestInFlight`) and the remaining rounds. */
   readonly #rounds: AuditRounds;
   /** Collects requests and timers for the caller to perform. This class does no I/O. */
   readonly #effects: EffectQueue;
@@ -46,8 +46,8 @@ export class Auditor {
   reset({ isEnabled }: { readonly isEnabled: boolean }): void {
     this.#isEnabled = isEnabled;
     // Make `indexAudit` forget the removals that the abandoned audit had postponed.
-    this.#keeper.state?.indexAudit.begin();
-    this.#rounds.forget();
+    this.#keeper.state?.indexAudit.forgetDeferredRemovals();
+    this.#rounds.discardRemaining();
     this.#effects.cancelTimer("audit");
   }
 
@@ -60,21 +60,21 @@ export class Auditor {
     const { state } = this.#keeper;
     // Wait while there is no summary, a request is in flight, or the outbox has a backlog. The audit must not simply be
     // skipped, because a new publisher relies on its first audit to publish the changes from before the takeover.
-    if (state === undefined || this.#rounds.underWay !== undefined || this.#outbox.isBehind) {
+    if (state === undefined || this.#rounds.requestInFlight !== undefined || this.#outbox.hasBacklog) {
       this.#isAuditWaiting = true;
       return;
     }
     this.#isAuditWaiting = false;
     this.#auditedMs = now.monotonicMs;
     // Rows that are still in the outbox will differ from the index, but need no repair. Make `indexAudit` skip them.
-    state.indexAudit.onRequested(this.#outbox.apps());
-    this.#effects.push(this.#rounds.request(this.#outbox.preferred, state.summary));
+    state.indexAudit.skipUnsentApps(this.#outbox.apps());
+    this.#effects.push(this.#rounds.startNextRequest(this.#outbox.preferredRouter, state.summary));
     this.#effects.wakeAfter("audit", this.#config.auditMs, now);
   }
 
   /** Step 2: compares the router's checksums with the summary's, and requests the rows of any parts that differ. */
   onSums(sums: IndexSums, now: Now): void {
-    if (this.#rounds.underWay?.kind !== "read-sums") return;
+    if (this.#rounds.requestInFlight?.kind !== "read-sums") return;
     const { state } = this.#keeper;
     // If this agent has stopped publishing meanwhile, discard the response as if the request had failed.
     if (state === undefined || !this.#isEnabled) return this.#rounds.onFailed();
@@ -82,26 +82,26 @@ export class Auditor {
     // Undefined means that even one part has too many rows for a round. The audit starts again with smaller parts.
     if (differingParts === undefined) return this.audit(now);
     // The matching parts are correct, so `indexAudit` can drop the repairs that it has postponed for their rows.
-    state.indexAudit.onDiffering(differingParts);
+    state.indexAudit.endWaitsOutside(differingParts);
     const hasRowsToRead = differingParts.wanted.length > 0;
     if (hasRowsToRead) this.audit(now);
   }
 
   /** Step 3: repairs the index rows that one round has read, and requests the next round. */
   onIndex(rows: readonly IndexedRow[], now: Now): void {
-    const request = this.#rounds.underWay;
+    const request = this.#rounds.requestInFlight;
     if (request?.kind !== "read-index") return;
-    // `onRows` marks the round as done. It returns false if `reset` has abandoned the audit since the request.
-    const isRoundCurrent = this.#rounds.onRows();
+    // `tryCompleteRound` marks the round as done. It returns false if `reset` has abandoned the audit since the request.
+    const isRoundCurrent = this.#rounds.tryCompleteRound();
     if (!isRoundCurrent || this.#keeper.state === undefined) return;
     const { pending, summary, indexAudit } = this.#keeper.state;
     // If this agent has never managed to read an app from its database, it cannot judge the app's index row.
-    const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
+    const neverReadableApps = pending.unreadable.filter((app) => summary.advertisedClassOf(app) === undefined);
     const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
     // `indexAudit` postpones the repair of a row that is newer than this agent's data, because this agent may be
     // behind. It also saves all removals for the last round. Removing many apps needs an operator's confirmation, so
     // the summary must see the total before it removes any.
-    const filteredRows = indexAudit.compare(rows, neverReadableApps, now, round);
+    const filteredRows = indexAudit.deferPrematureRepairs(rows, neverReadableApps, now, round);
     // The summary checks these rows against its own apps, and queues a correction for each wrong or missing row.
     this.#keeper.stepSummary({ kind: "index", rows: filteredRows, parts: request.parts }, now);
     if (!round.isLast) this.audit(now);
@@ -109,8 +109,8 @@ export class Auditor {
 
   /** Schedules a retry at the next router, because the router that failed may still be loading the index. */
   onAuditFailed(now: Now): void {
-    const request = this.#rounds.underWay;
-    if (request !== undefined) this.#outbox.onUnanswered(request.to);
+    const request = this.#rounds.requestInFlight;
+    if (request !== undefined) this.#outbox.failOverFrom(request.to);
     this.#rounds.onFailed();
     this.#effects.wakeAfter("audit", this.#config.retryMaxMs, now);
   }

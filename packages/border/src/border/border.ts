@@ -113,7 +113,7 @@ export class Border {
         return this.#startOrStopPublishing(now);
       case "standing-failed":
       case "heartbeat-failed":
-        return this.#outbox.onUnanswered(input.to);
+        return this.#outbox.failOverFrom(input.to);
 
       // Other news about the routers, and operators' commands.
       case "globals":
@@ -211,12 +211,12 @@ export class Border {
   #sendHeartbeat(): void {
     if (!this.#isPublishing || !this.#hasRouters || this.#keeper.state === undefined) return;
     const beat = heartbeatOf(this.#view, this.#keeper.state.summary, this.#config.apisMax);
-    this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferred, beat });
+    this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferredRouter, beat });
   }
 
   /** Records the number of routers. */
   #onRouterCount(count: number, now: Now): void {
-    this.#outbox.useGlobals(count);
+    this.#outbox.resetRouters(count);
     if (this.#hasRouters || count === 0) return;
     this.#hasRouters = true;
     // A standalone region has got its first routers. Heartbeats and audits begin only when an agent starts to publish,
@@ -261,6 +261,6 @@ export class Border {
    * Whether the index should list the app as `serving`, as `standby`, or not at all (undefined).
    */
   advertised(app: string): PlacementClass | undefined {
-    return this.#keeper.advertised(app);
+    return this.#keeper.advertisedClassOf(app);
   }
 }

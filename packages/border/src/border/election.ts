@@ -48,13 +48,13 @@ export class Election {
       return { isElected: isFirst, isHeartbeatCheckDue: false };
     }
     // A new first agent must examine every app before it publishes, which is slow in a large region. To avoid a gap,
-    // `handOver` keeps the previous publisher going as a stand-in until the new one has sent a heartbeat.
+    // `standInUntilReplaced` keeps the previous publisher going as a stand-in until the new one has sent a heartbeat.
     const wasOvertaken = isPublishing && this.#wasFirst && reachesHalf;
     const isLargeRegion = appCount >= this.#config.handOverFromApps;
-    if (wasOvertaken && isLargeRegion) this.#failover.handOver();
+    if (wasOvertaken && isLargeRegion) this.#failover.standInUntilReplaced();
     this.#wasFirst = false;
-    const isHeartbeatCheckDue = this.#failover.isCheckDue(position, now);
-    const isStandingIn = this.#failover.isNeeded;
+    const isHeartbeatCheckDue = this.#failover.takeDueCheck(position, now);
+    const isStandingIn = this.#failover.shouldStandIn;
     return { isElected: isStandingIn, isHeartbeatCheckDue };
   }
 

@@ -12,7 +12,7 @@ export function heartbeatOf(view: RegionView, summary: Summary, apisMax: number)
   const alive = view.members().filter(({ state }) => isUpFor("work", state));
   const agentUrls = [view.api, ...alive.map(({ api }) => api)];
   const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, apisMax);
-  const latestWrite = view.regionHighWater();
+  const latestWrite = view.latestRegionTimestamp();
   // A region may publish only so many apps. Count the rest too, so that the router can tell that it lacks some.
   const appsBeyondLimit = summary.overflow.size;
   return { highWater: latestWrite, apis, agents: agentUrls.length, apps: summary.appCount + appsBeyondLimit };

@@ -27,8 +27,8 @@ beforeEach(() => {
     members,
     apps: () => ["web"],
     classOf: (app) => (app === "web" ? "serving" : undefined),
-    highWater: (app) => (app === "web" ? DATA : 0n),
-    regionHighWater: () => DATA,
+    latestTimestampOf: (app) => (app === "web" ? DATA : 0n),
+    latestRegionTimestamp: () => DATA,
     hasGaps: () => isIncomplete,
   };
   const summary = new Summary(config.summary);
@@ -42,7 +42,7 @@ const row = (app: string, cls: PlacementClass | undefined, highWater = LATER, ge
 
 /** The apps whose rows would be corrected. */
 function correctedNow(rows: readonly IndexedRow[], now = START): string[] {
-  const compared = audit.compare(rows, [], now);
+  const compared = audit.deferPrematureRepairs(rows, [], now);
   return compared.flatMap(({ app, highWater, detailHighWater = 0n }) => {
     return highWater !== undefined && highWater <= detailHighWater ? [app] : [];
   });
@@ -82,5 +82,5 @@ test("a row that an earlier correction put ahead of the data is corrected at onc
 
 test("rows of an earlier generation are published once more", () => {
   const old = [row("web", "serving", LATER, 1)];
-  expect(audit.compare(old, [], START)).toEqual([{ app: "web", class: "serving", isOutdated: true }]);
+  expect(audit.deferPrematureRepairs(old, [], START)).toEqual([{ app: "web", class: "serving", isOutdated: true }]);
 });

@@ -37,12 +37,12 @@ export class IndexAudit {
   }
 
   /** Forgets the ghosts of an unfinished audit. Call it when this agent starts or stops publishing. */
-  begin(): void {
+  forgetDeferredRemovals(): void {
     this.#ghosts = [];
   }
 
   /** Records that the index is being read, while the new rows of the `unsent` apps are still on their way. */
-  onRequested(unsent: Iterable<string>): void {
+  skipUnsentApps(unsent: Iterable<string>): void {
     this.#justPublished = new Set(unsent);
   }
 
@@ -51,7 +51,7 @@ export class IndexAudit {
   }
 
   /** Takes the buckets whose checksums differ. The rows in all other buckets are correct, so their waits end. */
-  onDiffering(buckets: IndexParts): void {
+  endWaitsOutside(buckets: IndexParts): void {
     const differs = inBuckets(buckets);
     this.#newer = new Map([...this.#newer].filter(([app]) => differs(bucketOf(app))));
   }
@@ -60,7 +60,7 @@ export class IndexAudit {
    * Takes one round's index rows, and returns the rows to show to `Summary`. The `unreadable` apps are left alone,
    * because this agent has never managed to read them from its own database.
    */
-  compare(
+  deferPrematureRepairs(
     rows: readonly IndexedRow[],
     unreadable: readonly string[],
     now: Now,
@@ -80,7 +80,7 @@ export class IndexAudit {
     // If a skipped app were simply left out, `Summary` would conclude that the index lacks the app, and publish it
     // again. Each skipped app therefore gets a made-up row with the class (`serving` or `standby`) that `Summary`
     // expects.
-    const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
+    const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertisedClassOf(app) }));
     return [...this.#deferGhostsToLastRound(compared.rows, isLast), ...assumedCorrect];
   }
 
@@ -90,7 +90,8 @@ export class IndexAudit {
    */
   #deferGhostsToLastRound(rows: readonly IndexRow[], isLastRound: boolean): IndexRow[] {
     const { summary, config } = this.#parts;
-    const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;
+    const isGhost = (row: IndexRow): boolean =>
+      row.class !== undefined && summary.advertisedClassOf(row.app) === undefined;
     // Check the earlier ghosts again, because their apps may have appeared since.
     const ghosts = [...this.#ghosts, ...rows].filter(isGhost);
     const otherRows = rows.filter((row) => !isGhost(row));

@@ -36,8 +36,8 @@ export function isWaitOver(
   // hides a running app.
   if (!hasCompleteData(view)) return understatesApp && hasWaited;
   // The wait ends early if a much later change has already arrived. If the agent has a change of `blog` from 12:06, any
-  // change of `shop` from 12:05 would have arrived too. `regionHighWater` is the newest change of any app.
-  return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
+  // change of `shop` from 12:05 would have arrived too. `latestRegionTimestamp` is the newest change of any app.
+  return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.latestRegionTimestamp());
 }
 
 /** True if no transaction is missing here, and most of the members are either alive or have stopped cleanly. */

@@ -54,18 +54,18 @@ export class Outbox {
   }
 
   /** Whether there is a backlog: the rows need more than one message, or the last message failed. */
-  get isBehind(): boolean {
+  get hasBacklog(): boolean {
     return this.#waiting.size > this.#config.rowsPerPublish || this.#failures > 0;
   }
 
   /** The list of routers has changed, and has the best one first. */
-  useGlobals(count: number): void {
+  resetRouters(count: number): void {
     this.#globals = count;
     this.#preferred = 0;
   }
 
   /** The position of the router that gets the next message. */
-  get preferred(): number {
+  get preferredRouter(): number {
     return this.#preferred;
   }
 
@@ -100,7 +100,7 @@ export class Outbox {
 
   onSendFailed(): OutboxEffect[] {
     if (this.#underWay === undefined) return [];
-    this.onUnanswered(this.#underWay.to);
+    this.failOverFrom(this.#underWay.to);
     this.rowsUnanswered += this.#underWay.rows.length;
     this.#underWay = undefined;
     this.#isRetrying = true;
@@ -117,7 +117,7 @@ export class Outbox {
   }
 
   /** Moves on from a router that did not respond. A second failure at the same router does not skip the next one. */
-  onUnanswered(to: number): void {
+  failOverFrom(to: number): void {
     if (to === this.#preferred) this.#preferred = (this.#preferred + 1) % Math.max(1, this.#globals);
   }
 }

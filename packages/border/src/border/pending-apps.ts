@@ -25,7 +25,7 @@ export class PendingApps {
   readonly #unreadable = new Set<string>();
   /** The existing apps whose names routers would reject, with the reasons. */
   readonly unpublishable = new Map<string, string>();
-  /** The version of the definition at the last `review`. Undefined if the schema had no definition. */
+  /** The version of the definition at the last `queueAllIfRedefined`. Undefined if the schema had no definition. */
   #definition: number | undefined;
 
   constructor(view: RegionView) {
@@ -50,7 +50,7 @@ export class PendingApps {
    * If there is a new definition, marks all apps as changed, and returns true. That includes the apps that are `known`
    * to the publisher from the old definition, because they may no longer exist.
    */
-  review(...known: readonly Iterable<string>[]): boolean {
+  queueAllIfRedefined(...known: readonly Iterable<string>[]): boolean {
     const { definition } = this.#view;
     if (definition === this.#definition) return false;
     this.#definition = definition;

@@ -51,8 +51,8 @@ class Host {
         reads++;
         return apps.includes(app) ? "serving" : undefined;
       },
-      highWater: () => 1n,
-      regionHighWater: () => 0n,
+      latestTimestampOf: () => 1n,
+      latestRegionTimestamp: () => 0n,
       hasGaps: () => false,
     };
     this.#border = new Border({ view, generation: 1, globals: 1, config });
@@ -237,13 +237,13 @@ test("an agent without the summary builds it at the first old heartbeat, and sta
 test("a stand-in recognizes its own heartbeat, however its address is written", () => {
   const failover = new PublisherFailover(config, "HTTP://b");
   const old = { ageMs: config.standInAfterMs + 1, by: "http://a" };
-  failover.isCheckDue(1, { monotonicMs: 0, wallMs: 0 });
+  failover.takeDueCheck(1, { monotonicMs: 0, wallMs: 0 });
   failover.onLastHeartbeat(old);
   failover.onLastHeartbeat(old);
   failover.onLastHeartbeat({ ageMs: 0, by: "http://b" });
-  expect(failover.isNeeded).toBe(true);
+  expect(failover.shouldStandIn).toBe(true);
   failover.onLastHeartbeat({ ageMs: 0, by: "http://a" });
-  expect(failover.isNeeded).toBe(false);
+  expect(failover.shouldStandIn).toBe(false);
 });
 
 test("in a large region the publisher goes on until the agent that has returned before it publishes", () => {

@@ -42,12 +42,12 @@ export class PublisherFailover {
   }
 
   /** True if this agent should publish out of turn. */
-  get isNeeded(): boolean {
+  get shouldStandIn(): boolean {
     return this.#isStandingIn;
   }
 
   /** True from the first old heartbeat on: this agent may soon have to publish. */
-  get isAlarmed(): boolean {
+  get mayHaveToStandIn(): boolean {
     return this.#isStandingIn || this.#wasHeartbeatOld;
   }
 
@@ -67,7 +67,7 @@ export class PublisherFailover {
    * Call it when another agent has moved ahead of this publisher in the order. This agent becomes a stand-in, and so
    * keeps publishing until that agent's heartbeat appears.
    */
-  handOver(): void {
+  standInUntilReplaced(): void {
     this.#isStandingIn = true;
     this.#skippedLastHeartbeat = false;
   }
@@ -76,7 +76,7 @@ export class PublisherFailover {
    * Advances the schedule of checks, which the first call starts, and returns true if the caller must check now.
    * `place` is this agent's position in the order: place 1 checks every 2 heartbeats, place 2 every 4, and so on.
    */
-  isCheckDue(place: number, { monotonicMs }: Now): boolean {
+  takeDueCheck(place: number, { monotonicMs }: Now): boolean {
     const everyMs = this.#config.heartbeatMs * 2 ** Math.min(place, RAREST_PLACE);
     if (this.#nextCheckMs === NOT_WATCHING) this.#nextCheckMs = monotonicMs + everyMs;
     if (monotonicMs < this.#nextCheckMs) return false;

@@ -34,9 +34,9 @@ export interface RegionView {
   /**
    * The latest timestamp of the app's rows, including deleted ones. Equal data gives the same result on every agent.
    */
-  highWater(app: string): Hlc;
+  latestTimestampOf(app: string): Hlc;
   /** The latest timestamp of all rows. */
-  regionHighWater(): Hlc;
+  latestRegionTimestamp(): Hlc;
   /** Whether this replica lacks transactions that are known to exist, or on which its rows depend. */
   hasGaps(): boolean;
 }

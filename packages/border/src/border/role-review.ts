@@ -65,7 +65,7 @@ export class RoleReview {
     const isElected = isEligible && this.#runElection(situation, now);
 
     // Once the publisher's heartbeat is overdue, even a low-ranked agent prepares a summary.
-    const mayHaveToStandIn = failover.isAlarmed;
+    const mayHaveToStandIn = failover.mayHaveToStandIn;
     this.#keepSummaryIf(isElected || mayHaveToStandIn || this.#election.isAmongFirst(), now);
 
     if (!isEligible) {
@@ -89,7 +89,7 @@ export class RoleReview {
   /** Asks a router for the region's last heartbeat (its "standing"), which shows whether another agent publishes. */
   requestLastHeartbeat(): void {
     const { effects, outbox } = this.#components;
-    effects.push({ kind: "read-standing", to: outbox.preferred });
+    effects.push({ kind: "read-standing", to: outbox.preferredRouter });
   }
 
   #keepSummaryIf(isNeeded: boolean, now: Now): void {

@@ -49,7 +49,7 @@ export function compareRows(
     const predatesRestore = row.generation < local.generation;
     // Nearly all rows match the summary. A matching row from before a restore is marked for publishing under the new
     // generation, because an agent of the old generation could otherwise overwrite the row.
-    if (row.class === local.summary.classOf(app)) return { app, class: row.class, isOutdated: predatesRestore };
+    if (row.class === local.summary.observedClassOf(app)) return { app, class: row.class, isOutdated: predatesRestore };
 
     // The row differs. A row from before a restore gets the timestamp 0, so that any correction overwrites it.
     const indexTime = predatesRestore ? 0n : row.highWater;
@@ -67,7 +67,7 @@ function chooseCorrectionTime(
   earlierWait: NewerRow | undefined,
   now: Now,
 ): Verdict {
-  const localTime = local.view.highWater(row.app); // When the app last changed in this agent's database.
+  const localTime = local.view.latestTimestampOf(row.app); // When the app last changed in this agent's database.
   if (indexTime < localTime) return { correctionTime: localTime }; // The row is stale, so correct it at once.
 
   const justAfterRow = indexTime + 1n;
@@ -81,7 +81,7 @@ function chooseCorrectionTime(
   const wait = earlierWait?.highWater === indexTime ? earlierWait : { highWater: indexTime, sinceMs: now.monotonicMs };
   // If this agent's data is incomplete, the wait ends only for an upgrade (absent → standby → serving), because a
   // mistaken downgrade would hide a running app.
-  const isUpgrade = presenceLevel(local.summary.classOf(row.app)) > presenceLevel(row.class);
+  const isUpgrade = presenceLevel(local.summary.observedClassOf(row.app)) > presenceLevel(row.class);
   if (isWaitOver(local, wait, isUpgrade, now)) return { correctionTime: justAfterRow, wait };
   // Keep waiting. `localTime` is earlier than the row's timestamp, so the row stays.
   return { correctionTime: localTime, wait };

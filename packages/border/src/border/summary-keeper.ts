@@ -66,8 +66,8 @@ export class SummaryKeeper {
     // The apps of the old definition must be examined too, because they may not exist under the new definition.
     const publishedApps = summary.apps();
     const appsWaitingForRoom = summary.overflow.apps(); // A region may publish only a limited number of apps.
-    // `review` checks whether the definition is new. If so, it queues these two lists and all apps in the database.
-    const hasQueuedAllApps = pending.review(publishedApps, appsWaitingForRoom);
+    // `queueAllIfRedefined` checks whether the definition is new. If so, it queues these two lists and all apps in the database.
+    const hasQueuedAllApps = pending.queueAllIfRedefined(publishedApps, appsWaitingForRoom);
     // The `look` timer calls `examineSomeApps`.
     if (hasQueuedAllApps) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
   }
@@ -85,9 +85,9 @@ export class SummaryKeeper {
       // A vanished app never counts as unchanged. `summary.classOf` is also undefined for an app that is waiting for
       // room in the index, and the summary must learn that such an app is gone.
       const hasVanished = appClass === undefined;
-      const isUnchanged = !hasVanished && appClass === summary.classOf(app);
+      const isUnchanged = !hasVanished && appClass === summary.observedClassOf(app);
       if (isUnchanged) continue;
-      const changedAt = this.#view.highWater(app); // The latest timestamp of the app's rows.
+      const changedAt = this.#view.latestTimestampOf(app); // The latest timestamp of the app's rows.
       this.stepSummary({ kind: "observed", app, class: appClass, highWater: changedAt }, now);
     }
   }
@@ -102,7 +102,7 @@ export class SummaryKeeper {
         case "withdraw": {
           const { app, highWater } = effect;
           // A running audit may still see the app's old row in the index, and must not try to repair it.
-          const isAuditRunning = this.#rounds.underWay !== undefined;
+          const isAuditRunning = this.#rounds.requestInFlight !== undefined;
           if (isAuditRunning) indexAudit.onPublished(app);
           this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
           break;
@@ -134,8 +134,8 @@ export class SummaryKeeper {
   /**
    * Returns the class that the index should have for the app. A vanished app keeps its class until its row is removed.
    */
-  advertised(app: string): PlacementClass | undefined {
-    const summarized = this.#state?.summary.advertised(app);
+  advertisedClassOf(app: string): PlacementClass | undefined {
+    const summarized = this.#state?.summary.advertisedClassOf(app);
     const isSummaryComplete = this.#state?.pending.waiting === 0;
     if (summarized !== undefined || isSummaryComplete) return summarized;
     // The app may not have been examined yet, so read its class from the database.

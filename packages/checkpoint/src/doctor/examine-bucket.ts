@@ -4,7 +4,7 @@
  * checkpoints are protected against accidental deletion and whether leftovers are cleaned up.
  */
 import type { DefaultRetention, LifecycleRule, ObjectLockConfiguration } from "@aws-sdk/client-s3";
-import { ignoredProxy } from "../s3/ignored-proxy.js";
+import { ignoredProxyWarning } from "../s3/ignored-proxy.js";
 import { nameOf } from "../s3/s3-error.js";
 import type { S3ObjectStore } from "../s3/s3-object-store.js";
 import { s3Sdk } from "../s3/sdk.js";
@@ -19,7 +19,7 @@ const TRY_FIRST =
 
 /** Runs all S3 tests. `key` is an unused key for a test upload. */
 export async function examineBucket(store: S3ObjectStore, key: string): Promise<Probe[]> {
-  const proxyWarning = ignoredProxy(store.url);
+  const proxyWarning = ignoredProxyWarning(store.url);
   const { prefix } = store.place;
   const oldVersions = async (): Promise<Omit<Probe, "question">> =>
     (await versioningOf(store)) === undefined
@@ -74,8 +74,8 @@ async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">
     const found = `${status === undefined ? "off" : "suspended"}: deleted objects cannot be recovered`;
     return advice(mayVersioningBreakCreateOnly(store) ? `${found}. ${TRY_FIRST}` : found);
   }
-  // `fault` is set if the server overwrote an object when the store last tested its create-only writes.
-  return store.createOnly?.fault === undefined
+  // `lastOverwriteError` is set if the server overwrote an object when the store last tested its create-only writes.
+  return store.createOnly?.lastOverwriteError === undefined
     ? good("on: deleted objects can be recovered")
     : advice("on, which is the likely reason why the server ignores If-None-Match");
 }

@@ -36,7 +36,7 @@ export const MODES = {
  * Whether a folder is shared with its group. The setgid bit alone does not show that, because every directory inherits
  * the bit from its parent.
  */
-export function isShared({ mode }: Ownership): boolean {
+export function isSharedWithGroup({ mode }: Ownership): boolean {
   return (mode & SHARING) === SHARING;
 }
 
@@ -52,7 +52,9 @@ export function followsDefaultAcl({ mode }: Ownership): boolean {
 /** Returns the access for a new entry in `folder`, or undefined if this process's own user and umask should apply. */
 export function accessIn(folder: Ownership, maySetOwners: boolean): Access | undefined {
   const owner = maySetOwners && folder.uid !== 0 ? folder.uid : undefined;
-  return owner === undefined && !isShared(folder) ? undefined : { gid: folder.gid, isShared: isShared(folder), owner };
+  return owner === undefined && !isSharedWithGroup(folder)
+    ? undefined
+    : { gid: folder.gid, isShared: isSharedWithGroup(folder), owner };
 }
 
 export function modesOf(access: Access): (typeof MODES)[keyof typeof MODES] {

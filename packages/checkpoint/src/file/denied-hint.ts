@@ -6,7 +6,7 @@
 import { stat } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { pathToFileURL } from "node:url";
-import { isShared, type Ownership } from "./access.js";
+import { isSharedWithGroup, type Ownership } from "./access.js";
 
 const GUIDE = "ops/guide/operate/shared-directory.md";
 /** The group that the guide suggests for a store that is not shared yet. */
@@ -36,7 +36,7 @@ function hintFor({ name, isRoot, groups }: User, root: string, directory: Owners
     `(getent group ${group} || groupadd --gid ${id} ${GROUP.name}) && usermod --append --groups ${group} ${quoted(name)}`;
   const restart = "A new group takes effect when an agent restarts, or when a person logs in again";
   const { gid } = directory;
-  if (!isShared(directory))
+  if (!isSharedWithGroup(directory))
     return `Share the directory through a group. As root, run \`${joinGroupCommand(GROUP.name, GROUP.id)} && ${shareCommand(GROUP.name)}\`. ${restart}. Every host's agent needs that group, with the same id: see ${GUIDE}.`;
   if (!groups.includes(gid))
     return `The directory is shared through the group ${gid}, which this process lacks. As root, run \`${joinGroupCommand(gid, gid)}\`. ${restart}.`;

@@ -24,7 +24,7 @@ import {
 import { isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import type { Access } from "./access.js";
 import { fileStoreError } from "./file-errors.js";
-import { accessOf, type Folder, grant, inFolder } from "./folder.js";
+import { accessOf, type Folder, applyAccess, inFolder } from "./folder.js";
 import { tryReadingAndWritingIn, tryWritingIn } from "./permission-trial.js";
 
 export const TMP = ".tmp";
@@ -121,7 +121,7 @@ export class FileObjectStore implements ObjectStore {
    * Throws unless this process can start a write. Unlike a real write, it creates no folder, which this user would then
    * own.
    */
-  async tryWriting(): Promise<void> {
+  async assertWritable(): Promise<void> {
     await this.#withErrorContext("write", "", async () => tryWritingIn(this.#root, TMP, this.#temporaries));
   }
 
@@ -129,7 +129,7 @@ export class FileObjectStore implements ObjectStore {
    * Throws unless this process can read a sample of the objects under `folder`, and create files beside them. It leaves
    * no files behind.
    */
-  async tryObjects(folder: string): Promise<void> {
+  async assertCanReadAndWrite(folder: string): Promise<void> {
     await this.#withErrorContext("use", folder, () => tryReadingAndWritingIn(this.#root, folder, this.#temporaries));
   }
 
@@ -257,7 +257,7 @@ class TemporaryFiles {
  */
 async function fillAndClose(handle: FileHandle, bytes: Uint8Array, access: Access | undefined): Promise<void> {
   try {
-    if (access !== undefined) await grant(handle, access);
+    if (access !== undefined) await applyAccess(handle, access);
     await handle.writeFile(bytes);
     await (access === undefined ? handle.datasync() : handle.sync());
   } finally {

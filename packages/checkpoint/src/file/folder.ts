@@ -11,7 +11,7 @@ import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, mkdir, open, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
-import { type Access, accessIn, followsDefaultAcl, isShared, modesOf } from "./access.js";
+import { type Access, accessIn, followsDefaultAcl, isSharedWithGroup, modesOf } from "./access.js";
 import { mkdirInChild } from "./mkdir-in-child.js";
 import { OPEN_FOLDER, openAsRoot } from "./open-as-root.js";
 
@@ -67,7 +67,7 @@ export async function inFolder<T>(
 async function isMissingFromSharedFolder(path: string): Promise<boolean> {
   if (await exists(path)) return false;
   const parent = await unlessAbsent(stat(dirname(path)));
-  return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
+  return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isSharedWithGroup(parent);
 }
 
 /** Enters or creates one folder after the other, runs `work` in the last, and closes them all. */
@@ -152,8 +152,8 @@ async function mkdirInThisProcess(parent: Folder, segment: string, access: Acces
 async function trySettingAccess(path: string, access: Access): Promise<boolean> {
   const handle = await open(path, OPEN_FOLDER | constants.O_NOFOLLOW);
   try {
-    await grant(handle, access);
-    return !access.isShared || isShared(await handle.stat());
+    await applyAccess(handle, access);
+    return !access.isShared || isSharedWithGroup(await handle.stat());
   } finally {
     await handle.close();
   }
@@ -168,7 +168,7 @@ export function accessOf(folder: Folder): Access | undefined {
 }
 
 /** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
-export async function grant(handle: FileHandle, access: Access): Promise<void> {
+export async function applyAccess(handle: FileHandle, access: Access): Promise<void> {
   const created = await handle.stat();
   // If a default ACL has set the entry's mode, chmod would lock out the users that the ACL names. Such a mode is
   // therefore kept, unless the parent is shared.

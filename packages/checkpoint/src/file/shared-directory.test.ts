@@ -121,7 +121,7 @@ describe("a setgid directory that its group may write to", needsOtherUsers(), ()
 
   test("is tried without a trace, and a file that only root can read is found", async () => {
     makeStore(0, GROUP, 0o2770);
-    const trial = 'store.tryWriting().then(() => store.tryObjects("v1/iad"))';
+    const trial = 'store.assertWritable().then(() => store.assertCanReadAndWrite("v1/iad"))';
     expect([await as(FIRST, trial), namesIn(store)]).toEqual([null, []]);
     await as(SECOND, 'put("v1/iad/spare/a")');
     writeFileSync(join(store, "v1/iad/spare/b"), "", { mode: 0o600 });

@@ -6,10 +6,10 @@
  * - A checkpoint in which an agent has found writes that its database lacks. It may hold the only copy of them.
  */
 import { type CatalogEntry, tryReadManifest } from "../manifest/branches.js";
-import { latestGeneration } from "../manifest/generation.js";
+import { readLatestGenerationRecord } from "../manifest/generation.js";
 import { INITIAL_CHECKPOINT_GENERATION } from "../manifest/keys.js";
 import { readLostWrites } from "../manifest/lost-writes.js";
-import { includes } from "../manifest/version-vectors.js";
+import { hasAllWritesOf } from "../manifest/version-vectors.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
@@ -21,7 +21,7 @@ export async function pinnedByHistory(
 ): Promise<Map<string, string>> {
   const reasons = new Map<string, string>();
   try {
-    const record = await latestGeneration(objects, cluster);
+    const record = await readLatestGenerationRecord(objects, cluster);
     // Each restore stores a record, whose `manifestId` names its initial checkpoint, or is null if it started empty.
     if (record !== undefined && record.manifestId !== null)
       reasons.set(record.manifestId, `generation ${record.generation} began with it`);
@@ -50,5 +50,5 @@ async function checkpointsAheadOf(objects: ObjectStore, cluster: string, newest:
   // If the newest checkpoint's description is unreadable, assume that it has none of the writes.
   const noWrites = { holdings: {} };
   const newestWrites = (await tryReadManifest(objects, cluster, newest.id)) ?? noWrites;
-  return notes.filter((note) => note.cause === "ahead" && !includes(newestWrites, note)).map(({ id }) => id);
+  return notes.filter((note) => note.cause === "ahead" && !hasAllWritesOf(newestWrites, note)).map(({ id }) => id);
 }

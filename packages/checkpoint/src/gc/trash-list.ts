@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import { trashKey, trashPrefix } from "../manifest/keys.js";
-import { jsonIn } from "../manifest/record-text.js";
+import { tryParseJsonBytes } from "../manifest/record-text.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
@@ -57,7 +57,7 @@ export async function readTrashLists(objects: ObjectStore, cluster: string): Pro
 async function readList(objects: ObjectStore, key: string): Promise<Marked | undefined> {
   try {
     const bytes = await objects.get(key);
-    return bytes && trashListSchema.safeParse(jsonIn(bytes)).data;
+    return bytes && trashListSchema.safeParse(tryParseJsonBytes(bytes)).data;
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
     return undefined;

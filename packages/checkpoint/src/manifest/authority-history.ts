@@ -36,7 +36,7 @@ export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<strin
  * A CA counts only if it is older than all `trusted` CAs, and was once trusted together with one of them. Otherwise a
  * host that missed a step of a rotation, and still trusts only the old CA, would declare the new CA to be replaced.
  */
-export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
+export function newlyReplacedCas(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
   // Suppose that the records so far are [A] and [A, B], and this member now trusts only B. In that case, the first
   // record with a trusted CA is [A, B]. A also appears before that record, so it is older, and has been replaced.
   const firstTrustedAt = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));

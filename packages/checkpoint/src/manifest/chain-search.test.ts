@@ -8,7 +8,7 @@ import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts } from "../testing/sample.js";
 import { ChainSearch } from "./chain-search.js";
-import { damageIn } from "./damage.js";
+import { attributeDamageTo } from "./damage.js";
 import { openGeneration } from "./generation.js";
 import { type Level, manifestKey } from "./keys.js";
 import type { Manifest } from "./manifest.js";
@@ -40,9 +40,9 @@ async function tried(which: string, ...damaged: readonly Manifest[]): Promise<st
     ids.push(id);
     const part = chain.find((manifest) => damaged.some((it) => it.id === manifest.id));
     if (part === undefined) return ids;
-    search.reject(id, damageIn(part.id, new AppError("checkpoint-damaged", "wrong rows")));
+    search.reject(id, attributeDamageTo(part.id, new AppError("checkpoint-damaged", "wrong rows")));
   }
-  throw search.exhausted;
+  throw search.nothingRestorableError;
 }
 
 test("a damaged delta rules out everything that builds on it, and nothing else", async () => {

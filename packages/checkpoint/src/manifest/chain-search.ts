@@ -78,7 +78,7 @@ export class ChainSearch {
     // skipped if a restore wrote the newest checkpoint, because such an id does not reveal the generation.
     const parts = partsOfId(newest);
     if (which === "latest" && parts !== undefined && !isWrittenByRestore(parts))
-      await search.findVanished(parts.generation);
+      await search.rejectVanishedBases(parts.generation);
     return search;
   }
 
@@ -91,7 +91,7 @@ export class ChainSearch {
    * Finds bases that are newer than all candidates but have vanished from the store, and records them as damaged. The
    * evidence for a vanished base is the record that its test restore has left behind.
    */
-  async findVanished(generation: number): Promise<void> {
+  async rejectVanishedBases(generation: number): Promise<void> {
     if (this.#candidates.kind === "single") return;
     const vanished = vanishedBases(this.#objects, this.#cluster, generation, this.#candidates.newestFirst);
     for await (const { id, error } of vanished) this.reject(id, error);
@@ -132,7 +132,7 @@ export class ChainSearch {
    * example. Refusing C turns [base, A, B, C] into [base, A, B]. A refused checkpoint is not damaged, so it may stay
    * inside a chain: refusing only B changes nothing, because the trusted agent that took C already had B's writes.
    */
-  async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
+  async branchesExcludingTips(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
     if (this.#candidates.kind === "single") return undefined;
     const { newestFirst } = this.#candidates;
     const refused = new Set<string>();
@@ -144,7 +144,7 @@ export class ChainSearch {
   }
 
   /** The error to throw when `next` has returned undefined. */
-  get exhausted(): AppError {
+  get nothingRestorableError(): AppError {
     const [first = { checkpoint: "", reason: "it does not exist" }] = this.damaged;
     const candidates = this.#candidates;
     const isSingle = candidates.kind === "single";
@@ -177,7 +177,7 @@ export class ChainSearch {
     // If an earlier restore wrote the newest checkpoint, that checkpoint supersedes all others, and is the only tip.
     const [newest] = usable;
     const compared = newest !== undefined && isWrittenByRestore(newest) ? [newest] : usable;
-    return findTips(this.#objects, this.#cluster, compared, async (id) => this.#damage.checkUsable(id));
+    return findTips(this.#objects, this.#cluster, compared, async (id) => this.#damage.checkUsableOrExclude(id));
   }
 
   /** Returns the usable candidates of the newest generation that has any. */
@@ -188,8 +188,9 @@ export class ChainSearch {
       const isOtherGeneration = firstUsable !== undefined && entry.generation !== firstUsable.generation;
       if (usable.length >= COMPARED_MAX || isOtherGeneration) break;
       const startsBatch = index % READ_AHEAD === 0;
-      if (startsBatch) await this.#damage.readParents(candidates.slice(index, index + READ_AHEAD).map(({ id }) => id));
-      if (await this.#damage.checkUsable(entry.id)) usable.push(entry);
+      if (startsBatch)
+        await this.#damage.cacheParentIds(candidates.slice(index, index + READ_AHEAD).map(({ id }) => id));
+      if (await this.#damage.checkUsableOrExclude(entry.id)) usable.push(entry);
     }
     return usable;
   }

@@ -8,7 +8,7 @@
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import type { CatalogEntry } from "./branches.js";
-import { newestAt as newestUnlessFutureDated } from "./future-dated.js";
+import { newestUnlessFutureDated } from "./future-dated.js";
 import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
 import { INITIAL_CHECKPOINT_GENERATION } from "./keys.js";
 

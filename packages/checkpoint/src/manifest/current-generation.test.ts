@@ -7,10 +7,10 @@ import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
 import { readManifest } from "./catalog.js";
-import { latestGeneration, openGeneration } from "./generation.js";
+import { readLatestGenerationRecord, openGeneration } from "./generation.js";
 import { generationKey, manifestKey } from "./keys.js";
 import type { Manifest } from "./manifest.js";
-import { generationAfter, newestGeneration } from "./current-generation.js";
+import { currentGenerationIfNewer, highestGenerationInUse } from "./current-generation.js";
 
 const MINUTE = 60_000;
 const at = (minutes: number): number => sampleFacts().takenAtMs + minutes * MINUTE;
@@ -84,31 +84,31 @@ test("a damaged record affects neither the members of its generation nor the nex
   const { id } = await take(1, 0);
   await open(2, 20, id);
   await replace(generationKey("iad", 2), new Uint8Array());
-  expect(await generationAfter(objects, "iad", 2)).toBeUndefined();
-  expect(await newestGeneration(objects, "iad")).toBe(2);
-  await expect(generationAfter(objects, "iad", 1)).rejects.toMatchObject({
+  expect(await currentGenerationIfNewer(objects, "iad", 2)).toBeUndefined();
+  expect(await highestGenerationInUse(objects, "iad")).toBe(2);
+  await expect(currentGenerationIfNewer(objects, "iad", 1)).rejects.toMatchObject({
     code: "checkpoint-damaged",
     hint: expect.stringContaining("open the next generation"),
   });
   await take(2, 30);
-  expect(await generationAfter(objects, "iad", 1)).toEqual({ generation: 2, opened: undefined });
+  expect(await currentGenerationIfNewer(objects, "iad", 1)).toEqual({ generation: 2, opened: undefined });
 });
 
 test("without any record, the checkpoints show the current generation", async () => {
   await take(3, 0);
-  expect(await newestGeneration(objects, "iad")).toBe(3);
-  expect(await generationAfter(objects, "iad", 1)).toEqual({ generation: 3, opened: undefined });
-  expect(await generationAfter(objects, "iad", 3)).toBeUndefined();
+  expect(await highestGenerationInUse(objects, "iad")).toBe(3);
+  expect(await currentGenerationIfNewer(objects, "iad", 1)).toEqual({ generation: 3, opened: undefined });
+  expect(await currentGenerationIfNewer(objects, "iad", 3)).toBeUndefined();
 });
 
 test("the record of another cluster or generation is damage, and other files are ignored", async () => {
   await open(2, 0);
   await objects.putIfAbsent("v1/iad/epochs/README", new Uint8Array());
-  expect(await latestGeneration(objects, "iad")).toMatchObject({ generation: 2 });
+  expect(await readLatestGenerationRecord(objects, "iad")).toMatchObject({ generation: 2 });
   await open(3, 0, undefined, "fra");
   const foreign = (await objects.get(generationKey("fra", 3))) ?? new Uint8Array();
   await objects.putIfAbsent(generationKey("iad", 3), foreign);
-  await expect(latestGeneration(objects, "iad")).rejects.toMatchObject({
+  await expect(readLatestGenerationRecord(objects, "iad")).rejects.toMatchObject({
     message: expect.stringContaining("got that of generation 3 of fra"),
   });
 });

@@ -9,7 +9,11 @@
 import { readManifest } from "./catalog.js";
 import { listCheckpoints } from "./list-checkpoints.js";
 import type { GenerationRecord } from "./generation-record.js";
-import { latestGeneration as readLatestRecord, recordedGeneration, recordedOrSpareGeneration } from "./generation.js";
+import {
+  readLatestGenerationRecord as readLatestRecord,
+  highestRecordedGeneration,
+  recordedOrSpareGeneration,
+} from "./generation.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
@@ -26,7 +30,7 @@ export interface CurrentGeneration {
  * Returns the highest generation in use, or 0 for an empty store, so that a restore can choose the next number. It
  * relies on the objects' keys rather than their content, so that a damaged object cannot prevent the restore.
  */
-export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
+export async function highestGenerationInUse(objects: ObjectStore, cluster: string): Promise<number> {
   // A lost record may survive as a spare copy. Looking for copies costs two extra requests, which is worthwhile here
   // because a restore must never reuse a number.
   const highestRecorded = await recordedOrSpareGeneration(objects, cluster);
@@ -52,13 +56,13 @@ async function highestCheckpointGeneration(
  * Returns the current generation if it is newer than `knownGeneration`, which tells an agent that its cluster was
  * restored. Throws `checkpoint-damaged` if neither the generation's record nor its checkpoint can be read.
  */
-export async function generationAfter(
+export async function currentGenerationIfNewer(
   objects: ObjectStore,
   cluster: string,
   knownGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
   // 1. Find the number from keys alone. An agent that is up to date stops here, so a damaged record cannot affect it.
-  const highestRecorded = await recordedGeneration(objects, cluster);
+  const highestRecorded = await highestRecordedGeneration(objects, cluster);
   const generation = await highestCheckpointGeneration(objects, cluster, Math.max(knownGeneration, highestRecorded));
   if (generation <= knownGeneration) return undefined;
 

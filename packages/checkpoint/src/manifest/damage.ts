@@ -37,7 +37,7 @@ export function findingOf(error: unknown, object: string): Finding {
  * Adds a checkpoint's id to an error about damage. A restore reads a whole chain, and its caller must know which part
  * failed.
  */
-export function damageIn(checkpoint: string, thrown: unknown): unknown {
+export function attributeDamageTo(checkpoint: string, thrown: unknown): unknown {
   if (!isDamage(thrown)) return thrown;
   const { code, message, hint, details } = thrown;
   return new AppError(code, message, {
@@ -47,7 +47,7 @@ export function damageIn(checkpoint: string, thrown: unknown): unknown {
   });
 }
 
-/** Returns the checkpoint id that `damageIn` added to the error. */
+/** Returns the checkpoint id that `attributeDamageTo` added to the error. */
 export function damagedCheckpoint({ details }: AppError): string | undefined {
   return typeof details["checkpoint"] === "string" ? details["checkpoint"] : undefined;
 }

@@ -13,7 +13,7 @@ export function isFutureDated(takenAtMs: number, nowMs: number): boolean {
 }
 
 /** Returns the newest checkpoint that is not dated in the future, or the last checkpoint if all of them are. */
-export function newestAt<Dated extends Pick<IdParts, "takenAtMs">>(
+export function newestUnlessFutureDated<Dated extends Pick<IdParts, "takenAtMs">>(
   oldestFirst: readonly Dated[],
   nowMs: number,
 ): Dated | undefined {

@@ -11,7 +11,7 @@ import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
 import { damaged, damageError, type Finding, missing } from "./damage.js";
 import { generationKey } from "./keys.js";
-import { checksumOf, jsonOf } from "./record-text.js";
+import { checksumStatusOf, tryParseJsonText } from "./record-text.js";
 import { readSpare, validTextsOf } from "./spare.js";
 
 const generationSchema = z.object({
@@ -49,7 +49,7 @@ export async function readGeneration(
   const text = await textOfRecord(objects, cluster, key);
   if (text === undefined) throw unreadableRecordError(missing(key, expected));
   // A record without a checksum is accepted, because release 0.2.0 wrote none.
-  const parsed = generationSchema.safeParse(checksumOf(text) === "wrong" ? undefined : jsonOf(text));
+  const parsed = generationSchema.safeParse(checksumStatusOf(text) === "wrong" ? undefined : tryParseJsonText(text));
   if (!parsed.success)
     throw unreadableRecordError(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));
   const { data: record } = parsed;
@@ -67,7 +67,7 @@ async function textOfRecord(objects: ObjectStore, cluster: string, key: string):
     throw thrown;
   });
   const stored = bytesOrError instanceof Uint8Array ? Buffer.from(bytesOrError).toString("utf8") : undefined;
-  if (stored !== undefined && checksumOf(stored) === "right") return stored;
+  if (stored !== undefined && checksumStatusOf(stored) === "right") return stored;
   const { copies } = await readSpare(objects, cluster);
   const newestValidText = validTextsOf(key, stored, copies).at(-1);
   if (newestValidText !== undefined) return newestValidText;

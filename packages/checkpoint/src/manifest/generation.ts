@@ -57,7 +57,10 @@ export async function openGeneration(
 }
 
 /** The newest recorded generation, or undefined if the cluster was never restored. */
-export async function latestGeneration(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
+export async function readLatestGenerationRecord(
+  objects: ObjectStore,
+  cluster: string,
+): Promise<GenerationRecord | undefined> {
   const newest = await recordedOrSpareGeneration(objects, cluster);
   return newest === NO_GENERATION ? undefined : readGeneration(objects, cluster, newest);
 }
@@ -102,16 +105,19 @@ function generationNumbers(records: readonly { readonly key: string }[]): number
 }
 
 /** Returns the number of the newest generation that has a record, readable or not, or 0 if there is no record. */
-export async function recordedGeneration(objects: ObjectStore, cluster: string): Promise<number> {
+export async function highestRecordedGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   const records = await objects.list(generationPrefix(cluster));
   return Math.max(NO_GENERATION, ...generationNumbers(records));
 }
 
 /**
- * Like `recordedGeneration`, but also counts a record that survives only in the spare. That costs two more requests.
+ * Like `highestRecordedGeneration`, but also counts a record that survives only in the spare. That costs two more requests.
  */
 export async function recordedOrSpareGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  return Math.max(await recordedGeneration(objects, cluster), generationInSpare(await readSpare(objects, cluster)));
+  return Math.max(
+    await highestRecordedGeneration(objects, cluster),
+    generationInSpare(await readSpare(objects, cluster)),
+  );
 }
 
 /** Returns the newest generation whose record has a copy in the spare, or 0 if there is none. */

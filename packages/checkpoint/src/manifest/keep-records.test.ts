@@ -3,8 +3,8 @@ import { AppError, must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
 import { prune } from "../gc/prune.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
-import { latestGeneration, openGeneration } from "./generation.js";
-import { keepRecords } from "./keep-records.js";
+import { readLatestGenerationRecord, openGeneration } from "./generation.js";
+import { backUpAndRecreateRecords } from "./keep-records.js";
 import { generationKey, ownerKey, sparePrefix } from "./keys.js";
 import { authoritiesOf } from "./owner-records.js";
 import { claimStore } from "./owner.js";
@@ -32,54 +32,54 @@ test("no flipped bit of a generation's record passes for another record", async 
   const intact = must(await objects.get(KEY), KEY);
   for (let bit = 0; bit < 8 * intact.length; bit++) {
     await replace(KEY, intact.with(bit >> 3, (intact[bit >> 3] ?? 0) ^ (1 << (bit % 8))));
-    expect(await latestGeneration(objects, "iad").catch(() => record), `bit ${bit}`).toEqual(record);
+    expect(await readLatestGenerationRecord(objects, "iad").catch(() => record), `bit ${bit}`).toEqual(record);
   }
 });
 
 test("the copy of an earlier release's record, which has no checksum, counts before a changed one", async () => {
   const record = { fmt: 1, cluster: "iad", manifestId: null, ...RECORD };
   await objects.putIfAbsent(KEY, Buffer.from(JSON.stringify(record)));
-  expect(await keepRecords(objects, "iad")).toEqual({ putBack: [], damaged: [] });
+  expect(await backUpAndRecreateRecords(objects, "iad")).toEqual({ putBack: [], damaged: [] });
   await replace(KEY, Buffer.from(JSON.stringify({ ...record, floor: "1235" })));
-  expect(await keepRecords(objects, "iad")).toEqual({ putBack: [], damaged: [KEY] });
-  expect(await latestGeneration(objects, "iad")).toEqual(record);
+  expect(await backUpAndRecreateRecords(objects, "iad")).toEqual({ putBack: [], damaged: [KEY] });
+  expect(await readLatestGenerationRecord(objects, "iad")).toEqual(record);
 });
 
 test("an authority that is recorded while the records are missing joins those of the copies", async () => {
   await claimStore(objects, "iad", { authorities: ["first"], nodes: [] });
-  await keepRecords(objects, "iad");
+  await backUpAndRecreateRecords(objects, "iad");
   await objects.delete(ownerKey("iad", 1));
   expect(await claimStore(objects, "iad", { authorities: ["stranger"], nodes: [] })).toBe("foreign");
   expect(await claimStore(objects, "iad", { authorities: ["first", "second"], nodes: [] })).toBe("own");
-  expect((await keepRecords(objects, "iad")).putBack).toEqual([ownerKey("iad", 1)]);
+  expect((await backUpAndRecreateRecords(objects, "iad")).putBack).toEqual([ownerKey("iad", 1)]);
   expect([...(await authoritiesOf(objects, "iad")).known]).toEqual(["first", "second"]);
 });
 
 test("a spare is written once a day and after a change, and pruning leaves the newest five", async () => {
-  await keepRecords(objects, "iad");
+  await backUpAndRecreateRecords(objects, "iad");
   expect(await spares()).toBe(0);
   await openGeneration(objects, "iad", RECORD);
-  for (let hours = 0; hours < 240; hours++, nowMs += DAY / 24) await keepRecords(objects, "iad");
+  for (let hours = 0; hours < 240; hours++, nowMs += DAY / 24) await backUpAndRecreateRecords(objects, "iad");
   expect(await spares()).toBe(10);
   nowMs -= DAY / 2;
-  await keepRecords(objects, "iad", ["revoked"]);
+  await backUpAndRecreateRecords(objects, "iad", ["revoked"]);
   expect(await spares()).toBe(11);
   nowMs += 100 * DAY;
   await prune({ objects, cluster: "iad", policy: "standard", noted: [], by: "test", isDryRun: false, force: false });
   await objects.delete(KEY);
-  expect([await spares(), (await latestGeneration(objects, "iad"))?.generation]).toEqual([5, 2]);
+  expect([await spares(), (await readLatestGenerationRecord(objects, "iad"))?.generation]).toEqual([5, 2]);
 });
 
 test("copies replace archived records", async () => {
   const record = await openGeneration(objects, "iad", RECORD);
   await claimStore(objects, "iad", { authorities: ["first"], nodes: [] });
-  await keepRecords(objects, "iad");
+  await backUpAndRecreateRecords(objects, "iad");
   const get = objects.get.bind(objects);
   objects.get = async (object) => {
     if (object.includes("/spare/")) return get(object);
     throw new AppError("object-store-archived", "it is archived", { details: { object } });
   };
-  expect([await latestGeneration(objects, "iad"), [...(await authoritiesOf(objects, "iad")).known]]).toEqual([
+  expect([await readLatestGenerationRecord(objects, "iad"), [...(await authoritiesOf(objects, "iad")).known]]).toEqual([
     record,
     ["first"],
   ]);

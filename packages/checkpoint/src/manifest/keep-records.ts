@@ -10,9 +10,9 @@
  * spare if one is due, and to recreate missing records from it. Nothing is overwritten or deleted.
  */
 import type { ObjectStore } from "../object-store.js";
-import { generationInSpare, NO_GENERATION, recordedGeneration } from "./generation.js";
+import { generationInSpare, NO_GENERATION, highestRecordedGeneration } from "./generation.js";
 import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.js";
-import { textAt } from "./record-text.js";
+import { readRecordText } from "./record-text.js";
 import { NOTICE } from "./revocation-notices.js";
 import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf, writeSpare } from "./spare.js";
 
@@ -38,7 +38,7 @@ const NOTICES_MAX = 10_000;
  * Renews the spare if necessary, and recreates missing records. `revoked` lists the nodes that need a revocation
  * notice, in addition to those in the spare. The number of requests depends only on the number of owner records.
  */
-export async function keepRecords(
+export async function backUpAndRecreateRecords(
   objects: ObjectStore,
   cluster: string,
   revoked: readonly string[] = [],
@@ -55,7 +55,7 @@ export async function keepRecords(
 
 /** Returns the keys of the newest generation's record and of all owner records, even if only their copies survive. */
 async function generationAndOwnerKeys(objects: ObjectStore, cluster: string, spare: Spare): Promise<string[]> {
-  const generation = Math.max(await recordedGeneration(objects, cluster), generationInSpare(spare));
+  const generation = Math.max(await highestRecordedGeneration(objects, cluster), generationInSpare(spare));
   const copiedKeys = copiedKeysUnder(ownerPrefix(cluster), spare.copies);
   const storedKeys = await storedKeysUnder(ownerPrefix(cluster), objects);
   const ownerKeys = [...new Set([...copiedKeys, ...storedKeys])].sort();
@@ -81,7 +81,7 @@ interface InspectedRecords {
 async function inspectRecords(objects: ObjectStore, keys: readonly string[], spare: Spare): Promise<InspectedRecords> {
   const records: InspectedRecords = { validCopies: [], storedKeys: [], damagedKeys: [] };
   for (const key of keys) {
-    const storedText = await textAt(objects, key);
+    const storedText = await readRecordText(objects, key);
     const validTexts = validTextsOf(key, storedText, spare.copies);
     records.validCopies.push(...validTexts.map((text) => ({ key, text })));
     if (storedText === undefined) continue;

@@ -60,7 +60,7 @@ export class KnownDamage {
   }
 
   /** Returns true if no known damage affects the checkpoint. Otherwise it records the checkpoint as excluded. */
-  async checkUsable(id: string): Promise<boolean> {
+  async checkUsableOrExclude(id: string): Promise<boolean> {
     if (this.damaged.length === 0) return true;
     const isUsable = !this.#brokenChains.has(id) && !(await this.#buildsOnDamage(id));
     if (!isUsable) this.#excluded.add(id);
@@ -70,14 +70,14 @@ export class KnownDamage {
   /** Whether the checkpoint itself or one of its ancestors is damaged. */
   async #buildsOnDamage(id: string): Promise<boolean> {
     for (let current: string | null = id; current !== null; current = this.#parentOf(current)) {
-      await this.readParents([current]);
+      await this.cacheParentIds([current]);
       if (this.#isDamaged(current)) return true;
     }
     return false;
   }
 
   /** Reads and caches the parents of these checkpoints, and records any damage that it finds in their manifests. */
-  async readParents(ids: readonly string[]): Promise<void> {
+  async cacheParentIds(ids: readonly string[]): Promise<void> {
     const unread = ids.filter((id) => !this.#parents.has(id));
     await forEachConcurrent(unread, DEFAULT_LIMITS.concurrency, async (id) => {
       // If the read fails, this entry stays, so that the manifest is not read again.

@@ -14,7 +14,7 @@ import type { ObjectStore } from "../object-store.js";
 import { canonicalBytes } from "./canonical-json.js";
 import { lostPrefix } from "./keys.js";
 import { holdingsSchema, type Manifest } from "./manifest.js";
-import { jsonOf, textAt } from "./record-text.js";
+import { tryParseJsonText, readRecordText } from "./record-text.js";
 
 /** Only this many of the newest notes are read. */
 const READ_MAX = 10;
@@ -42,7 +42,7 @@ export async function noteLostWrites(
 export async function readLostWrites(objects: ObjectStore, cluster: string, generation: number): Promise<LostWrites[]> {
   const notes: LostWrites[] = [];
   for (const { key } of (await objects.list(lostPrefix(cluster, generation))).slice(-READ_MAX)) {
-    const { data } = noteSchema.safeParse(jsonOf((await textAt(objects, key)) ?? ""));
+    const { data } = noteSchema.safeParse(tryParseJsonText((await readRecordText(objects, key)) ?? ""));
     if (data !== undefined) notes.unshift(data);
   }
   return notes;

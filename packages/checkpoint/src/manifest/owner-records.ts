@@ -6,7 +6,7 @@
 import type { ObjectStore } from "../object-store.js";
 import { type OwnerRecord, ownerRecordSchema, replacementTimes } from "./authority-history.js";
 import { ownerPrefix } from "./keys.js";
-import { jsonOf, textAt } from "./record-text.js";
+import { tryParseJsonText, readRecordText } from "./record-text.js";
 import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf } from "./spare.js";
 
 /** The valid owner records, oldest first, and all the CAs that they name. */
@@ -34,7 +34,7 @@ export async function authoritiesOf(
 /** The text of each record, by its key. */
 export async function readOwnerTexts(objects: ObjectStore, cluster: string): Promise<Map<string, string | undefined>> {
   const stored = new Map<string, string | undefined>();
-  for (const { key } of await objects.list(ownerPrefix(cluster))) stored.set(key, await textAt(objects, key));
+  for (const { key } of await objects.list(ownerPrefix(cluster))) stored.set(key, await readRecordText(objects, key));
   return stored;
 }
 
@@ -51,7 +51,7 @@ export function parseOwners(
   const keys = [...new Set([...stored.keys(), ...copied])].sort();
   const records = keys
     .flatMap((key) => validTextsOf(key, stored.get(key), copies))
-    .flatMap((text) => ownerRecordSchema.safeParse(jsonOf(text)).data ?? []);
+    .flatMap((text) => ownerRecordSchema.safeParse(tryParseJsonText(text)).data ?? []);
   const lastNumber = Math.max(0, ...keys.map((key) => Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0)));
   return { records, authorities: new Set(records.flatMap((it) => it.authorities)), next: lastNumber + 1 };
 }

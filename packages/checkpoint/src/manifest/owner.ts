@@ -7,7 +7,7 @@
  */
 import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
-import { replacedBy, replacementTimes } from "./authority-history.js";
+import { newlyReplacedCas, replacementTimes } from "./authority-history.js";
 import { tryReadManifest } from "./branches.js";
 import { ownerKey } from "./keys.js";
 import { listCheckpoints } from "./list-checkpoints.js";
@@ -93,10 +93,10 @@ function recordToAdd(claimant: Claimant, owners: Owners, isForced: boolean): New
   const { authorities } = claimant;
   const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
 
-  // For a claimant that trusts only B, `replacedBy` returns A, unless A's replacement is already recorded. Only an
+  // For a claimant that trusts only B, `newlyReplacedCas` returns A, unless A's replacement is already recorded. Only an
   // agent may declare a CA replaced.
   const isAgent = claimant.issuer !== undefined;
-  const replaced = isAgent ? replacedBy(authorities, owners.records) : [];
+  const replaced = isAgent ? newlyReplacedCas(authorities, owners.records) : [];
 
   // A claimant may still trust A although A is recorded as replaced. Only a forced claim makes A valid again.
   const isRecordedAsReplaced = (authority: string): boolean => replacementTimes(owners.records).has(authority);
@@ -148,13 +148,13 @@ async function readOwners(
   // Records are numbered consecutively from 1, so a lower count means that a record is missing or damaged.
   const hasAllRecords = owners.records.length === owners.next - 1;
   // The claimant has neither gained nor dropped a CA since the last record.
-  const isUpToDate = areAuthoritiesRecorded && replacedBy(authorities, owners.records).length === 0;
+  const isUpToDate = areAuthoritiesRecorded && newlyReplacedCas(authorities, owners.records).length === 0;
   const mayAddRecord = isForced || !isUpToDate;
   if (hasAllRecords && !mayAddRecord) return owners;
   return parseOwners(cluster, originals, (await readSpare(objects, cluster)).copies);
 }
 
-export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {
+export function foreignStoreError({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {
   return new AppError(
     "store-foreign",
     `the checkpoints of ${cluster} in ${url} belong to another fleet, so this one may only read them`,

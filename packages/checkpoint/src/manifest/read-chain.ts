@@ -4,7 +4,7 @@
  */
 import type { ObjectStore } from "../object-store.js";
 import { readManifest } from "./catalog.js";
-import { damaged, damageError, damageIn, missing } from "./damage.js";
+import { damaged, damageError, attributeDamageTo, missing } from "./damage.js";
 import { manifestKey, partsOfId } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 
@@ -25,8 +25,8 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
     if (!canBeParent(oldest.parent, oldest) || chain.length > CHAIN_MAX) {
       const expected = "an earlier parent";
       const error = damageError(damaged(manifestKey(cluster, oldest.id), expected, oldest.parent));
-      // `damageIn` labels the error with the checkpoint that is at fault.
-      throw damageIn(oldest.id, error);
+      // `attributeDamageTo` labels the error with the checkpoint that is at fault.
+      throw attributeDamageTo(oldest.id, error);
     }
     oldest = await readParent(objects, cluster, oldest.parent, oldest.id);
     chain.unshift(oldest);
@@ -47,6 +47,6 @@ async function readParent(objects: ObjectStore, cluster: string, id: string, chi
     if (bytes !== undefined) return parseManifest(cluster, id, bytes);
     throw damageError(missing(manifestKey(cluster, id), `the parent of ${child}`));
   } catch (thrown) {
-    throw damageIn(id, thrown);
+    throw attributeDamageTo(id, thrown);
   }
 }

@@ -14,7 +14,7 @@ const objectSchema = z.record(z.string(), z.json());
 export const UNREADABLE_TEXT = "";
 
 /** Reads a record as text. Returns undefined if it is missing, and `UNREADABLE_TEXT` if it cannot be read. */
-export async function textAt(objects: ObjectStore, key: string): Promise<string | undefined> {
+export async function readRecordText(objects: ObjectStore, key: string): Promise<string | undefined> {
   try {
     const bytes = await objects.get(key);
     return bytes && Buffer.from(bytes).toString("utf8");
@@ -26,7 +26,7 @@ export async function textAt(objects: ObjectStore, key: string): Promise<string 
 }
 
 /** Parses JSON. Returns undefined if the text is not valid JSON. */
-export function jsonOf(text: string): unknown {
+export function tryParseJsonText(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -35,8 +35,8 @@ export function jsonOf(text: string): unknown {
 }
 
 /** Parses UTF-8 JSON. Returns undefined if the bytes are not valid JSON. */
-export function jsonIn(bytes: Uint8Array): unknown {
-  return jsonOf(Buffer.from(bytes).toString("utf8"));
+export function tryParseJsonBytes(bytes: Uint8Array): unknown {
+  return tryParseJsonText(Buffer.from(bytes).toString("utf8"));
 }
 
 /**
@@ -48,8 +48,8 @@ export function withChecksum(record: Readonly<Record<string, Json | undefined>>)
 }
 
 /** Verifies a record's checksum. `none` means that the record has no checksum. Invalid JSON counts as `wrong`. */
-export function checksumOf(text: string): "right" | "wrong" | "none" {
-  const record = objectSchema.safeParse(jsonOf(text)).data;
+export function checksumStatusOf(text: string): "right" | "wrong" | "none" {
+  const record = objectSchema.safeParse(tryParseJsonText(text)).data;
   if (record === undefined) return "wrong";
   const { sha256, ...rest } = record;
   if (sha256 === undefined) return "none";

@@ -5,13 +5,17 @@
  */
 import type { ObjectStore } from "../object-store.js";
 import { noticeKey, noticePrefix } from "./keys.js";
-import { textAt, UNREADABLE_TEXT } from "./record-text.js";
+import { readRecordText, UNREADABLE_TEXT } from "./record-text.js";
 import { readSpare, type Spare } from "./spare.js";
 
 /** The content of every notice. Only the notice's key says which host is revoked. */
 export const NOTICE = '{"fmt":1}';
 
-export async function postNotices(objects: ObjectStore, cluster: string, nodes: readonly string[]): Promise<void> {
+export async function postRevocationNotices(
+  objects: ObjectStore,
+  cluster: string,
+  nodes: readonly string[],
+): Promise<void> {
   const posted = new Set((await objects.list(noticePrefix(cluster))).map(({ key }) => key));
   for (const key of nodes.map((node) => noticeKey(cluster, node)))
     if (!posted.has(key)) await objects.putIfAbsent(key, Buffer.from(NOTICE));
@@ -21,9 +25,14 @@ export async function postNotices(objects: ObjectStore, cluster: string, nodes: 
  * Whether the store says that `node` is revoked. The "spare" is an object in which agents keep backup copies of the
  * notices and other small records. Pass it if it has already been read.
  */
-export async function hasNotice(objects: ObjectStore, cluster: string, node: string, spare?: Spare): Promise<boolean> {
+export async function hasRevocationNotice(
+  objects: ObjectStore,
+  cluster: string,
+  node: string,
+  spare?: Spare,
+): Promise<boolean> {
   const key = noticeKey(cluster, node);
-  const text = await textAt(objects, key);
+  const text = await readRecordText(objects, key);
   const hasAuthenticNotice = text !== undefined && text !== UNREADABLE_TEXT;
   if (hasAuthenticNotice) return true;
   // The notice is missing or unreadable, which proves nothing: a real notice may have expired from the bucket, and an

@@ -7,7 +7,7 @@
 import { z } from "zod";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 import { SPARE_NUMBER_MAX, spareKey, sparePrefix } from "./keys.js";
-import { checksumOf, jsonOf, textAt, withChecksum } from "./record-text.js";
+import { checksumStatusOf, tryParseJsonText, readRecordText, withChecksum } from "./record-text.js";
 
 /** A copy of a record. */
 export type Copy = { readonly key: string; readonly text: string };
@@ -30,9 +30,9 @@ export async function readSpare(objects: ObjectStore, cluster: string): Promise<
   const listed = await objects.list(sparePrefix(cluster), { most: SPARES_TRIED_MAX });
   const next = nextSpareNumber(listed);
   for (const [index, { key, modifiedAtMs }] of listed.entries()) {
-    const text = await textAt(objects, key);
-    if (text === undefined || checksumOf(text) !== "right") continue;
-    const copies = spareSchema.safeParse(jsonOf(text)).data?.copies;
+    const text = await readRecordText(objects, key);
+    if (text === undefined || checksumStatusOf(text) !== "right") continue;
+    const copies = spareSchema.safeParse(tryParseJsonText(text)).data?.copies;
     const isNewest = index === 0;
     if (copies !== undefined) return { copies, writtenAtMs: isNewest ? modifiedAtMs : undefined, next };
   }
@@ -70,7 +70,7 @@ export async function writeSpare(objects: ObjectStore, cluster: string, { copies
 export function validTextsOf(key: string, stored: string | undefined, copies: readonly Copy[]): string[] {
   const copied = copies.flatMap((copy) => (copy.key === key ? copy.text : []));
   if (stored === undefined || copied.includes(stored)) return copied;
-  const checksum = checksumOf(stored);
+  const checksum = checksumStatusOf(stored);
   if (checksum === "right") return [...copied, stored];
   if (checksum === "none" && copied.length === 0) return [stored];
   return copied;

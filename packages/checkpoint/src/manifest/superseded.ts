@@ -3,7 +3,7 @@
  * starting agent never accepts data loss on its own, and would wait for an operator. A checkpoint is superseded if a
  * restorable one has the same writes, or builds on a later base (full checkpoint).
  */
-import { includes } from "./version-vectors.js";
+import { hasAllWritesOf } from "./version-vectors.js";
 import type { Manifest } from "./manifest.js";
 
 type State = Pick<Manifest, "takenAtMs" | "holdings" | "digest">;
@@ -26,7 +26,7 @@ export function isSuperseded(
     // The writes of an unreadable manifest are unknown, so any later checkpoint supersedes it.
     if (!("holdings" in leftOut)) return tip.takenAtMs > leftOut.takenAtMs;
     if (base.takenAtMs > leftOut.takenAtMs) return true;
-    // Equal digests mean identical rows. `includes` checks whether the tip has every write of the damaged checkpoint.
-    return tip.digest === leftOut.digest || includes(tip, leftOut);
+    // Equal digests mean identical rows. `hasAllWritesOf` checks whether the tip has every write of the damaged checkpoint.
+    return tip.digest === leftOut.digest || hasAllWritesOf(tip, leftOut);
   });
 }

@@ -10,7 +10,7 @@ import type { ObjectStore } from "../object-store.js";
 import type { CatalogEntry } from "./branches.js";
 import { damageError, missing } from "./damage.js";
 import { checkpointOfKey, manifestKey, partsOfId, proofPrefix } from "./keys.js";
-import { textAt, UNREADABLE_TEXT } from "./record-text.js";
+import { readRecordText, UNREADABLE_TEXT } from "./record-text.js";
 
 /** How many of the newest proofs are examined. */
 const PROOFS_MAX = 3;
@@ -34,7 +34,7 @@ export async function* vanishedBases(
     const key = manifestKey(cluster, id);
     if ((await objects.head(key)) !== undefined) continue;
     // Ignore a proof that cannot be authenticated with the store's key, because it may be forged.
-    const proofText = await textAt(objects, proof.key);
+    const proofText = await readRecordText(objects, proof.key);
     if (proofText === undefined || proofText === UNREADABLE_TEXT) continue;
     yield { id, error: damageError(missing(key, "the manifest of a base that a test restore has verified")) };
   }

@@ -11,7 +11,7 @@ import type { Manifest } from "./manifest.js";
 type WithHoldings = Pick<Manifest, "holdings">;
 
 /** Whether `whole` holds every version of `part`. */
-export function includes(whole: WithHoldings, part: WithHoldings): boolean {
+export function hasAllWritesOf(whole: WithHoldings, part: WithHoldings): boolean {
   return Object.entries(part.holdings).every(([origin, versions]) => {
     const versionsInWhole = whole.holdings[origin] ?? "";
     return versionsInWhole === versions || Ranges.parse(versions).subtract(Ranges.parse(versionsInWhole)).isEmpty;
@@ -25,9 +25,9 @@ export function includes(whole: WithHoldings, part: WithHoldings): boolean {
 export function tipsOf<State extends WithHoldings>(newestFirst: readonly State[]): State[] {
   let tips: State[] = [];
   for (const state of newestFirst) {
-    if (tips.some((tip) => includes(tip, state))) continue;
+    if (tips.some((tip) => hasAllWritesOf(tip, state))) continue;
     // This state is a new tip, and replaces the tips that it includes.
-    tips = [...tips.filter((tip) => !includes(state, tip)), state];
+    tips = [...tips.filter((tip) => !hasAllWritesOf(state, tip)), state];
   }
   return tips.sort((a, b) => versionsIn(b) - versionsIn(a));
 }

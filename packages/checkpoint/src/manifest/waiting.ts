@@ -7,7 +7,7 @@ import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
 import { canonicalBytes } from "./canonical-json.js";
 import { waitingKey, waitingPrefix } from "./keys.js";
-import { jsonOf, textAt } from "./record-text.js";
+import { tryParseJsonText, readRecordText } from "./record-text.js";
 
 /** All agents of a cluster share one note for each period. */
 export const WAITING_PERIOD_MS = 60_000;
@@ -27,7 +27,7 @@ const waitingSchema = z.object({
 
 export type Waiting = z.infer<typeof waitingSchema>;
 
-export async function noteWaiting(
+export async function writeWaitingReason(
   objects: ObjectStore,
   cluster: string,
   waiting: Waiting,
@@ -39,7 +39,7 @@ export async function noteWaiting(
 }
 
 /** Returns the newest note, or undefined if no agent has written one in the last few minutes. */
-export async function readWaiting(
+export async function readWaitingReason(
   objects: ObjectStore,
   cluster: string,
   { generation, nowMs }: { readonly generation: number; readonly nowMs: number },
@@ -49,5 +49,5 @@ export async function readWaiting(
   const after = waitingKey(cluster, generation, Math.floor(nowMs / WAITING_PERIOD_MS) - PERIODS_VALID - 1);
   const recent = await objects.list(waitingPrefix(cluster, generation), { after, most: 2 * PERIODS_VALID + 1 });
   const newest = recent.at(-1);
-  return newest && waitingSchema.safeParse(jsonOf((await textAt(objects, newest.key)) ?? "")).data;
+  return newest && waitingSchema.safeParse(tryParseJsonText((await readRecordText(objects, newest.key)) ?? "")).data;
 }

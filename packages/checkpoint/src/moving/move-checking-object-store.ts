@@ -7,7 +7,7 @@
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/stored-key-records.js";
-import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./move-records.js";
+import { readIncomingMove, readMoveMarker, movedError, unfinishedMoveError } from "./move-records.js";
 
 /**
  * Whether the key names the numbered record with which an operator's restore commits. Every read and write of such a
@@ -34,7 +34,7 @@ export class MoveCheckingObjectStore implements ObjectStore {
     // If this store is the destination of an unfinished move, a record with the same number may still arrive from the
     // old store.
     const arrival = await readIncomingMove(this.#inner);
-    if (arrival.state === "begun") throw unfinishedMove(this, arrival);
+    if (arrival.state === "begun") throw unfinishedMoveError(this, arrival);
     const outcome = await this.#inner.putIfAbsent(key, bytes);
     // A move may have begun during the write. A move writes its marker first, and then lists the records to copy. If
     // there is still no marker, any move will copy this record. If there is a marker, the move may have missed the

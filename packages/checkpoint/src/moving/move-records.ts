@@ -13,7 +13,7 @@
 import { AppError, printable } from "@patina/base";
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
-import { jsonIn } from "../manifest/record-text.js";
+import { tryParseJsonBytes } from "../manifest/record-text.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/stored-key-records.js";
 
@@ -84,7 +84,10 @@ export async function recordIncomingMove(store: ObjectStore, state: "begun" | "d
   await store.putIfAbsent(state === "begun" ? BEGUN : DONE, recordOf(from));
 }
 
-export function unfinishedMove({ url }: Pick<ObjectStore, "url">, { from = "another store" }: IncomingMove): AppError {
+export function unfinishedMoveError(
+  { url }: Pick<ObjectStore, "url">,
+  { from = "another store" }: IncomingMove,
+): AppError {
   return new AppError("store-differs", `${url} is an unfinished copy of ${printable(from)}`, {
     hint: `Finish it with \`patina fleet move-store URL\`. If that store is lost, delete ${BEGUN} here to use what has arrived.`,
     details: { store: url },
@@ -94,7 +97,7 @@ export function unfinishedMove({ url }: Pick<ObjectStore, "url">, { from = "anot
 /** Returns the store URL in a move record, or undefined if the record is missing or damaged. */
 async function storeNamedIn(store: ObjectStore, key: string): Promise<string | undefined> {
   const bytes = await store.get(key);
-  return bytes && recordSchema.safeParse(jsonIn(bytes)).data?.store;
+  return bytes && recordSchema.safeParse(tryParseJsonBytes(bytes)).data?.store;
 }
 
 function recordOf(store: string): Uint8Array {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { guardWrites } from "../guarded-object-store.js";
 import { listCheckpoints } from "../manifest/list-checkpoints.js";
-import { latestGeneration, openGeneration } from "../manifest/generation.js";
+import { readLatestGenerationRecord, openGeneration } from "../manifest/generation.js";
 import { manifestKey, noticeKey, pinKey, trashKey } from "../manifest/keys.js";
 import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
@@ -76,15 +76,15 @@ describe.each([
       const failing = guardWrites(next.bucket, async () => {
         if (writes++ >= allowed) throw new Error("interrupted");
       });
-      isCut = await new StoreCopy(former.open(), next.open(failing)).pass().then(
+      isCut = await new StoreCopy(former.open(), next.open(failing)).copyMissing().then(
         () => false,
         () => true,
       );
       if ((await listCheckpoints(next.open(), "iad")).length > 0)
         expect(await findingsIn(next.open(), former.manifest)).toEqual([]);
-      await new StoreCopy(former.open(), next.open()).pass();
+      await new StoreCopy(former.open(), next.open()).copyMissing();
       expect(await findingsIn(next.open(), former.manifest)).toEqual([]);
-      expect(await latestGeneration(next.open(), "iad")).toMatchObject({ by: "ann" });
+      expect(await readLatestGenerationRecord(next.open(), "iad")).toMatchObject({ by: "ann" });
     }
     expect(await former.bucket.list("")).toEqual(before);
   });
@@ -96,7 +96,7 @@ describe.each([
     await cut(bucket, key);
     const next = storeOf(to);
     const copy = new StoreCopy(objects, next.open());
-    await copy.pass();
+    await copy.copyMissing();
     expect(copy.copied.findings).toMatchObject([{ object: key }]);
     expect(await findingsIn(next.open(), manifest)).toHaveLength(1);
   });
@@ -111,7 +111,7 @@ describe.each([
     );
     await cut(bucket, key);
     const next = storeOf(to);
-    await new StoreCopy(objects, next.open()).pass();
+    await new StoreCopy(objects, next.open()).copyMissing();
     expect(await findingsIn(next.open(), manifest)).toEqual([]);
   });
 });
@@ -136,7 +136,7 @@ describe.each(["plain", "encrypted"] as const)("a %s store that is marked as mov
     await markMoved(bucket, "memory:next");
     await expect(openGeneration(objects, "iad", { ...OPENING, generation: 2 })).rejects.toMatchObject(MOVED);
     expect(await bucket.list("v1/iad/epochs/")).toHaveLength(1);
-    await expect(latestGeneration(reader, "iad")).rejects.toMatchObject(MOVED);
+    await expect(readLatestGenerationRecord(reader, "iad")).rejects.toMatchObject(MOVED);
   });
 
   test("fails a restore whose record is written just after the mark", async () => {
@@ -165,7 +165,7 @@ test("a copy publishes no manifest if a chunk reads back differently", async () 
   const target = storeOf("plain").open();
   for (const chunk of manifest.content.chunks.slice(-1))
     await target.putIfAbsent(chunkKeyOf(target, "iad", chunk), Buffer.from("damaged"));
-  await expect(new StoreCopy(objects, target).pass()).rejects.toMatchObject({ code: "checkpoint-damaged" });
+  await expect(new StoreCopy(objects, target).copyMissing()).rejects.toMatchObject({ code: "checkpoint-damaged" });
   expect(await listCheckpoints(target, "iad")).toEqual([]);
 });
 
@@ -177,7 +177,7 @@ test("a copy leaves out trash lists, pins and damaged revocation notices", async
   await cut(bucket, notice);
   const target = storeOf("signed").open();
   const copy = new StoreCopy(objects, target);
-  await copy.pass();
+  await copy.copyMissing();
   for (const key of keys) expect(await target.head(key), key).toBeUndefined();
   expect(copy.copied).toMatchObject({ checkpoints: 1, findings: [{ object: notice }] });
 });

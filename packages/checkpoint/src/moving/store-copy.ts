@@ -59,7 +59,7 @@ export class StoreCopy {
   }
 
   /** Copies what the new store lacks now. */
-  async pass(onProgress: (done: number, total: number) => void = () => undefined): Promise<void> {
+  async copyMissing(onProgress: (done: number, total: number) => void = () => undefined): Promise<void> {
     this.#startedChunkCopies.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
     const present = new Set((await this.#to.list("v1/")).map(({ key }) => key));
     // Chunks (`CONTENT_NAMED`) are left out here, because they are copied together with their manifests.

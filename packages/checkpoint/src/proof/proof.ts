@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.js";
-import { jsonOf, textAt } from "../manifest/record-text.js";
+import { tryParseJsonText, readRecordText } from "../manifest/record-text.js";
 import type { ObjectStore } from "../object-store.js";
 
 /** How many of a base's newest proofs are tried in order to find an intact one. */
@@ -54,7 +54,7 @@ export async function readProofs(
   for (const [base, keys] of await listProofs(objects, cluster, onlyBase)) {
     const schema = proofSchema.extend({ base: z.literal(base) });
     for (const key of keys.slice(-TRIED_MAX).reverse()) {
-      const proof = schema.safeParse(jsonOf((await textAt(objects, key)) ?? "")).data;
+      const proof = schema.safeParse(tryParseJsonText((await readRecordText(objects, key)) ?? "")).data;
       if (proof === undefined) continue;
       proofs.set(base, proof);
       break;

@@ -3,7 +3,7 @@
  * followed by deltas (incremental changes). They become the files `state.db`, `delta-1`, `delta-2` and so on.
  */
 import { join } from "node:path";
-import { damageIn } from "../manifest/damage.js";
+import { attributeDamageTo } from "../manifest/damage.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { ignoreProgress, type OnProgress } from "../progress.js";
@@ -36,7 +36,7 @@ export async function fetchChain(source: ChainSource, directory: string): Promis
     try {
       await fetchContent(objects, manifest, path, { onProgress, unpack });
     } catch (thrown) {
-      throw damageIn(manifest.id, thrown);
+      throw attributeDamageTo(manifest.id, thrown);
     }
     if (!isBase) deltas.push({ path, manifest });
     fetchedBytes += manifest.content.bytes;

@@ -42,7 +42,7 @@ export async function assertReplaceable(
 /** Deletes the directories that earlier restores left behind, apart from the path `except`. */
 export async function discardLeftovers(dataDir: string, except: string): Promise<void> {
   for (const infix of [BUILDING, READY]) {
-    for (const id of await leftovers(dataDir, infix)) {
+    for (const id of await leftoverCheckpointIds(dataDir, infix)) {
       const path = `${dataDir}${infix}${id}`;
       if (path !== except) await removeTree(path);
     }
@@ -50,7 +50,7 @@ export async function discardLeftovers(dataDir: string, except: string): Promise
 }
 
 /** The checkpoints of which an earlier restore left a directory, oldest first. */
-export async function leftovers(dataDir: string, infix: string): Promise<string[]> {
+export async function leftoverCheckpointIds(dataDir: string, infix: string): Promise<string[]> {
   const start = basename(dataDir) + infix;
   const ids = (await namesIn(dirname(dataDir)))
     .filter((name) => name.startsWith(start))

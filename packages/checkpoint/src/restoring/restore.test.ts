@@ -15,7 +15,7 @@ import { chunkKey } from "../manifest/keys.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { ObjectStore } from "../object-store.js";
-import { completeRestore, restoreDataDir, type RestoreDataDir, quarantineDataDir } from "./restore.js";
+import { finishInterruptedRestore, restoreDataDir, type RestoreDataDir, quarantineDataDir } from "./restore.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
 
@@ -174,7 +174,7 @@ describe("a restore killed at any step", () => {
       await rm(`${dataDir}.before`, { recursive: true, force: true });
       await writeOld();
       const isKilled = await restoreKilledAt(step);
-      const completed = await completeRestore(dataDir);
+      const completed = await finishInterruptedRestore(dataDir);
       states.push(await stateOf(dataDir));
       if (!isKilled) break;
       if (completed !== undefined) expect(await stateOf(`${dataDir}.before`)).toBe("old");
@@ -218,10 +218,10 @@ describe("replacing a data directory by its files to keep", () => {
     await writeOld(["state.db", "node.json"]);
     await mkdir(`${dataDir}.anew`);
     await writeFile(join(`${dataDir}.anew`, "node.json"), "old");
-    expect(await completeRestore(dataDir)).toBeUndefined();
+    expect(await finishInterruptedRestore(dataDir)).toBeUndefined();
     expect((await readdir(dataDir)).sort()).toEqual(["node.json", "state.db"]);
     await rename(dataDir, `${dataDir}.before`);
-    await completeRestore(dataDir);
+    await finishInterruptedRestore(dataDir);
     expect(await readdir(dataDir)).toEqual(["node.json"]);
   });
 });

@@ -7,8 +7,8 @@
  *   Directory             Content                        If the process is killed at this stage
  *   <dir>.restore-<id>    the new state, being built     the old state stays, and the next restore resumes the work
  *   <dir>.restored-<id>   the new state, complete        the old state stays
- *   <dir>.<quarantine>    the old state, moved aside     `completeRestore` moves the new state into place
- *   <dir>.anew            a fresh, almost empty state    `completeRestore` moves it into place
+ *   <dir>.<quarantine>    the old state, moved aside     `finishInterruptedRestore` moves the new state into place
+ *   <dir>.anew            a fresh, almost empty state    `finishInterruptedRestore` moves it into place
  *
  * The data directory must not be a mount point, because a mount point cannot be renamed.
  */
@@ -29,7 +29,7 @@ import {
   BUILDING,
   bytesIn,
   discardLeftovers,
-  leftovers,
+  leftoverCheckpointIds,
   namesIn,
   READY,
 } from "./restore-directories.js";
@@ -91,7 +91,7 @@ async function buildAndSwap(restore: RestoreDataDir): Promise<Restored> {
     onProgress({ phase, done: total, total });
 
   // An interrupted restore may only have lacked its last rename. If it restored the same checkpoint, the work is done.
-  const completedId = await completeRestore(dataDir);
+  const completedId = await finishInterruptedRestore(dataDir);
   if (completedId === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
     return { quarantine: (await exists(quarantine)) ? quarantine : undefined };
   await assertReplaceable(dataDir, quarantine, { replace });
@@ -153,10 +153,10 @@ async function build(
  * Must run before anything is written to a data directory: an agent would otherwise take the missing directory for a
  * first start. Returns the id of the checkpoint that it moved into place, if any.
  */
-export async function completeRestore(dataDir: string): Promise<string | undefined> {
+export async function finishInterruptedRestore(dataDir: string): Promise<string | undefined> {
   const dataPath = resolve(dataDir);
   if ((await namesIn(dataPath)).length > 0) return undefined;
-  const id = (await leftovers(dataPath, READY)).at(-1);
+  const id = (await leftoverCheckpointIds(dataPath, READY)).at(-1);
   if (id !== undefined) await move(`${dataPath}${READY}${id}`, dataPath);
   else if (await exists(dataPath + ANEW)) await move(dataPath + ANEW, dataPath);
   return id;

@@ -5,7 +5,7 @@
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { readChain } from "../manifest/read-chain.js";
-import { headChunk, readChunk } from "../taking/chunk-object.js";
+import { findChunkSizeProblem, readChunk } from "../taking/chunk-object.js";
 import { damaged, type Finding, findingOf } from "../manifest/damage.js";
 import { damagedKey, damagedPrefix, manifestKey, unrestorableKey } from "../manifest/keys.js";
 import { DEFAULT_LIMITS } from "../limits.js";
@@ -75,7 +75,7 @@ export async function verifyCheckpoint(
       const list = content === undefined ? findings : spared;
       if (finding !== undefined) list.push(finding);
     } else {
-      const sizeProblem = await headChunk(objects, cluster, chunk);
+      const sizeProblem = await findChunkSizeProblem(objects, cluster, chunk);
       if (sizeProblem !== undefined) findings.push(sizeProblem);
     }
     done += chunk.bytes;

@@ -30,7 +30,7 @@ export class CreateOnlyCheck {
   }
 
   /** Set if the server overwrote an object in the last test that finished. */
-  get fault(): AppError | undefined {
+  get lastOverwriteError(): AppError | undefined {
     return this.#result?.fault;
   }
 

@@ -8,7 +8,7 @@ import { whyIgnored } from "./proxy-choice.js";
 import { parseS3Url } from "./s3-url.js";
 
 /** Returns a warning with a remedy, or undefined if no proxy is ignored or the store is not S3. It sends no request. */
-export function ignoredProxy(store: string): string | undefined {
+export function ignoredProxyWarning(store: string): string | undefined {
   if (!/^s3:/i.test(store)) return undefined;
   const { endpoint, region, bucket, isPathStyle } = parseS3Url(store);
   const server = new URL(endpoint ?? "https://s3.amazonaws.com");

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { openObjectStore } from "../open-object-store.js";
 import { type CompanyNetwork, startCompanyNetwork } from "../testing/s3/company-network.js";
-import { ignoredProxy } from "./ignored-proxy.js";
+import { ignoredProxyWarning } from "./ignored-proxy.js";
 import { proxyFor } from "./proxy-choice.js";
 import { s3Error } from "./s3-error.js";
 
@@ -147,13 +147,13 @@ test.each<[Record<string, string>, string, RegExp | undefined]>([
   [{ HTTPS_PROXY: "socks5://proxy" }, "file:///checkpoints", undefined],
 ])("%j with %s warns: %s", (env, store, warning) => {
   for (const [name, value] of Object.entries({ HTTPS_PROXY: undefined, ...env })) vi.stubEnv(name, value);
-  expect(ignoredProxy(store) ?? "none").toMatch(warning ?? /^none$/);
-  expect(ignoredProxy(store) ?? "").not.toContain("ss@");
+  expect(ignoredProxyWarning(store) ?? "none").toMatch(warning ?? /^none$/);
+  expect(ignoredProxyWarning(store) ?? "").not.toContain("ss@");
 });
 
 test("a store that cannot be reached directly names the proxy that was ignored", () => {
   const context = { verb: "list", key: "", url: AWS, bucket: "bucket", skewMs: undefined, earlier: undefined };
   vi.stubEnv("HTTPS_PROXY", "http://ops:pa#ss@proxy:3128");
-  const { hint } = s3Error({ code: "ECONNREFUSED" }, { ...context, ignoredProxy: ignoredProxy(AWS) });
+  const { hint } = s3Error({ code: "ECONNREFUSED" }, { ...context, ignoredProxy: ignoredProxyWarning(AWS) });
   expect(hint).toMatch(/^HTTPS_PROXY is ignored.*%23/);
 });

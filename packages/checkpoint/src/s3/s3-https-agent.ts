@@ -7,7 +7,7 @@ import type { Agent as HttpAgent, ClientRequest } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
 import type { Socket } from "node:net";
 import { messageOf } from "@patina/base";
-import { hostAuthorities, hostSettings } from "@patina/system";
+import { hostCaContext, hostSettings } from "@patina/system";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { proxyFor } from "./proxy-choice.js";
@@ -41,7 +41,7 @@ export class S3HttpsAgent extends Agent {
 
   #open(proxy: URL | undefined): HttpAgent {
     const { concurrency, connectMs } = this.#limits;
-    const options = { keepAlive: true, maxSockets: concurrency, secureContext: hostAuthorities() };
+    const options = { keepAlive: true, maxSockets: concurrency, secureContext: hostCaContext() };
     // The SDK's own timeout fails the request, but would leave the connection to an unresponsive proxy open.
     return proxy === undefined
       ? new HttpsAgent(options)
@@ -59,7 +59,7 @@ class ProxyTunnelAgent extends HttpsProxyAgent<string> {
     let status = 0;
     // The library emits this event with the proxy's response to CONNECT, before `super.connect` resolves.
     request.once("proxyConnect", ({ statusCode }: { statusCode: number }) => (status = statusCode));
-    const secured = { ...options, secureContext: hostAuthorities() };
+    const secured = { ...options, secureContext: hostCaContext() };
     const socket = await super.connect(request, secured).catch((thrown: unknown) => {
       throw new ProxyUnreachableError(`${proxy}: ${messageOf(thrown)}`);
     });

@@ -21,7 +21,7 @@ import { CREATE_ONLY_PROBE, S3Bucket, type Send } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
 import { CreateOnlyCheck } from "./create-only-check.js";
 import { CredentialRefresher } from "./credential-refresher.js";
-import { ignoredProxy } from "./ignored-proxy.js";
+import { ignoredProxyWarning } from "./ignored-proxy.js";
 import { NotS3Error } from "./request-errors.js";
 import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
@@ -174,7 +174,15 @@ export class S3ObjectStore implements ObjectStore {
   async #request<T>(verb: string, key: string, work: Attempt<T>, attemptMs?: number): Promise<T> {
     const { url, bucket } = this.place;
     const explain = (thrown: unknown, earlier: unknown): AppError =>
-      s3Error(thrown, { verb, key, url, bucket, skewMs: this.#skewMs, earlier, ignoredProxy: ignoredProxy(url) });
+      s3Error(thrown, {
+        verb,
+        key,
+        url,
+        bucket,
+        skewMs: this.#skewMs,
+        earlier,
+        ignoredProxy: ignoredProxyWarning(url),
+      });
     const attempt: Attempt<T> = async (signal, isRepeat) => this.#credentials.use(async () => work(signal, isRepeat));
     return this.#concurrency.run(async () => this.#retries.run(attempt, explain, attemptMs));
   }
@@ -187,9 +195,9 @@ export class S3ObjectStore implements ObjectStore {
     if (this.createOnly === undefined) return false;
     const isTolerant = this.#options.toleratesRace?.(key) === true;
     // Repeat a failed test before rejecting a write, because the server may have been fixed.
-    const wouldReject = this.createOnly.fault !== undefined && !isTolerant;
+    const wouldReject = this.createOnly.lastOverwriteError !== undefined && !isTolerant;
     if (!this.createOnly.hasRun || wouldReject) await this.createOnly.run();
-    const { fault: overwriteError } = this.createOnly;
+    const { lastOverwriteError: overwriteError } = this.createOnly;
     if (overwriteError === undefined) return true;
     if (isTolerant) return false;
     throw overwriteError;

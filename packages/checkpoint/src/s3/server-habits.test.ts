@@ -102,7 +102,7 @@ describe("a server that ignores If-None-Match", () => {
     const store = await openAsAgent(provider.url, ring);
     expect([await store.putIfAbsent("a", second), await store.putIfAbsent("b", second)]).toEqual(["exists", "created"]);
     expect(await store.get("a")).toEqual(first);
-    expect(store.createOnly?.fault).toMatchObject(REFUSAL);
+    expect(store.createOnly?.lastOverwriteError).toMatchObject(REFUSAL);
   });
 
   test("gets no new key from an agent, since two agents could each create one", async () => {

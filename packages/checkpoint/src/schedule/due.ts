@@ -41,7 +41,7 @@ export interface Due {
  * Returns the level that is due, if any. A level is due if its current period has no checkpoint of that level or a
  * longer level. The longest level is checked first. `announced` has the checkpoint times that members have reported.
  */
-export function dueAt(
+export function checkpointDueAt(
   nowMs: number,
   announced: Newest,
   { periodMs }: ScheduleConfig,

@@ -4,11 +4,11 @@ import { describe, expect, test } from "vitest";
 import type { Level } from "../manifest/keys.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import { claimPeriod } from "./claim.js";
-import { DEFAULT_SCHEDULE, dueAt } from "./due.js";
-import { turnOf } from "./turn.js";
+import { DEFAULT_SCHEDULE, checkpointDueAt } from "./due.js";
+import { countMembersAhead } from "./turn.js";
 
 const DAY = 86_400_000;
-const due = (nowMs: number, newest: [Level, number][]) => dueAt(nowMs, new Map(newest), DEFAULT_SCHEDULE);
+const due = (nowMs: number, newest: [Level, number][]) => checkpointDueAt(nowMs, new Map(newest), DEFAULT_SCHEDULE);
 
 describe("the next due checkpoint", () => {
   test("is a base if there is none yet", () => {
@@ -74,7 +74,7 @@ describe("the next due checkpoint", () => {
         let nowMs = DAY;
         for (const wait of waits) {
           nowMs += wait;
-          const next = dueAt(nowMs, newest, DEFAULT_SCHEDULE);
+          const next = checkpointDueAt(nowMs, newest, DEFAULT_SCHEDULE);
           if (next === undefined) continue;
           newest.set(next.level, nowMs);
           for (const level of ["base", "d2", "d1", "d0"] as const) {
@@ -96,7 +96,7 @@ test("members agree on the order, each of them gets a turn, and the first one di
   const members = ["a", "b", "c", "d"];
   const first = new Set<string>();
   for (let period = 0; period < 40; period++) {
-    const turns = members.map((self) => turnOf(self, [...members].reverse(), "iad", { work: "d0", period }));
+    const turns = members.map((self) => countMembersAhead(self, [...members].reverse(), "iad", { work: "d0", period }));
     expect(turns.toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3]);
     first.add(members[turns.indexOf(0)] ?? "");
   }

@@ -7,7 +7,7 @@ import { rendezvous } from "@patina/base";
 import type { Work } from "../manifest/keys.js";
 
 /** Returns the number of members ahead of `self`, which is 0 for the first. `members` must include `self`. */
-export function turnOf(
+export function countMembersAhead(
   self: string,
   members: readonly string[],
   cluster: string,

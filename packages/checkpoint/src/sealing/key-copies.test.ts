@@ -58,16 +58,16 @@ describe.each(["signed", "encrypted"] as const)("a %s store", (mode) => {
       const { bucket, ring } = await filled(mode);
       await damage(bucket, record, how);
       expect(await noteIn(bucket, ring)).toBe("kept");
-      expect(await open(bucket, ring).keepKey()).toMatchObject({ isRepair: true });
+      expect(await open(bucket, ring).maintainKeyRecords()).toMatchObject({ isRepair: true });
       expect((await keyCopiesIn(bucket, ring)).intactAtMs).toHaveLength(2);
-      expect(await open(bucket, ring).keepKey()).toMatchObject({ isRepair: false, written: [] });
+      expect(await open(bucket, ring).maintainKeyRecords()).toMatchObject({ isRepair: false, written: [] });
     });
 
     test.each(["writes", "looks"])("and no other is repaired by a running agent that %s", async (what) => {
       const { bucket, ring, agent } = await filled(mode);
       await bucket.lose(SECOND);
       await damage(bucket, FIRST, how);
-      await (what === "writes" ? agent.putIfAbsent("v1/iad/more.json", Buffer.from("x")) : agent.keepKey());
+      await (what === "writes" ? agent.putIfAbsent("v1/iad/more.json", Buffer.from("x")) : agent.maintainKeyRecords());
       expect(await noteIn(bucket, ring)).toBe("kept");
     });
   });
@@ -105,7 +105,7 @@ describe.each(["signed", "encrypted"] as const)("a %s store", (mode) => {
         if (nowMs - modifiedAtMs >= 7 * DAY_MS) await bucket.lose(key);
       expect((await keyCopiesIn(bucket, ring)).intactAtMs).toHaveLength(2);
       expect(await noteIn(bucket, ring, `v1/iad/${day}.json`)).toBe("today");
-      expect(await agent.keepKey()).toMatchObject({ isRepair: false });
+      expect(await agent.maintainKeyRecords()).toMatchObject({ isRepair: false });
     }
   });
 });
@@ -117,10 +117,10 @@ test("an agent with a retired key reports it, and does not bring it back", async
   await agent.putIfAbsent(NOTE, Buffer.from("kept"));
   await rewrapStoreKey(bucket, both, randomBytes);
   nowMs += 5 * DAY_MS;
-  expect((await agent.keepKey())?.written).toHaveLength(2); // The newest records are now of the old key.
+  expect((await agent.maintainKeyRecords())?.written).toHaveLength(2); // The newest records are now of the old key.
   expect(await isRotated(bucket, both)).toBe(true);
   await retireOldKeys(bucket, both);
-  await expect(agent.keepKey()).rejects.toMatchObject({ code: "sealing-key-wrong" });
+  await expect(agent.maintainKeyRecords()).rejects.toMatchObject({ code: "sealing-key-wrong" });
   await expect(noteIn(bucket, ring)).rejects.toMatchObject({ code: "sealing-key-wrong" });
   expect(await noteIn(bucket, both)).toBe("kept");
   expect(await bucket.list("sealing/")).toHaveLength(2);

@@ -13,7 +13,7 @@ import { addRecords, KEY_COPIES, listRecords, readRecords, recordNumber } from "
 /** At this age records are renewed, well before a bucket's expiry rule of one week could delete them. */
 const RENEWED_AFTER_MS = 4 * 86_400_000;
 
-/** What `keepKeyCopies` wrote and found. */
+/** What `ensureRecentKeyCopies` wrote and found. */
 export interface KeptKey {
   readonly written: readonly string[];
   readonly damaged: readonly string[];
@@ -35,7 +35,7 @@ export interface KeyCopies {
  * Makes sure that enough recent records hold `storeKey`, encrypted with the ring's current key. Call it only if the
  * ring can still decrypt a record. Otherwise an agent with an old key file would make a retired key valid again.
  */
-export async function keepKeyCopies(
+export async function ensureRecentKeyCopies(
   store: ObjectStore,
   ring: KeyRing,
   entropy: Entropy,

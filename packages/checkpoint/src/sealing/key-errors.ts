@@ -45,14 +45,14 @@ export function recordLostError(store: ObjectStore): AppError {
   return new AppError("sealing-record-lost", message, { hint: RECORD_LOST, details: { store: store.url } });
 }
 
-export function unsealedStore(store: ObjectStore): AppError {
-  return mismatch(
+export function unsealedStoreError(store: ObjectStore): AppError {
+  return sealingMismatchError(
     store,
     "holds checkpoints that are neither signed nor encrypted",
     "Use a new prefix for signed or encrypted checkpoints.",
   );
 }
 
-export function mismatch(store: ObjectStore, what: string, hint: string): AppError {
+export function sealingMismatchError(store: ObjectStore, what: string, hint: string): AppError {
   return new AppError("sealing-mismatch", `${store.url} ${what}`, { hint, details: { store: store.url } });
 }

@@ -55,7 +55,7 @@ export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Arra
 }
 
 /** Parses a key record, and tries to decrypt the store's key in it with the ring. */
-export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
+export function unwrapKey(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
   const { data: record } = recordSchema.safeParse(parseJson(bytes));
   if (record === undefined) return { kind: "junk" };
   const { mode, by, nonce } = record;
@@ -80,7 +80,7 @@ export function repairFlippedBit(bytes: Uint8Array, ring: KeyRing): Opened | und
   if (bytes.length > REPAIRED_BYTES_MAX) return undefined;
   for (const [at, byte] of bytes.entries()) {
     for (let bit = 1; bit < 256; bit *= 2) {
-      const reading = readRecord(bytes.with(at, byte ^ bit), ring);
+      const reading = unwrapKey(bytes.with(at, byte ^ bit), ring);
       if (reading.kind === "opened") return reading;
     }
   }

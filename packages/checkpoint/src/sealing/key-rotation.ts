@@ -6,18 +6,18 @@
  * 2. When every reader has the new file, `retireOldKeys` deletes the other records.
  */
 import type { ObjectStore } from "../object-store.js";
-import { keepKeyCopies, keyCopiesIn, opensWithCurrentKey } from "./key-copies.js";
-import { mismatch } from "./key-errors.js";
+import { ensureRecentKeyCopies, keyCopiesIn, opensWithCurrentKey } from "./key-copies.js";
+import { sealingMismatchError } from "./key-errors.js";
 import type { Entropy, KeyRing } from "./key-ring.js";
-import { makeStoreKey } from "./store-key.js";
+import { loadOrCreateStoreKey } from "./store-key.js";
 import { listRecords, NO_RECORD, readRecords } from "./stored-key-records.js";
 
 /** Wraps the store's key with the ring's current key as well. Does nothing if that was done before. */
 export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<void> {
-  const { key } = await makeStoreKey(store, ring, entropy);
-  await keepKeyCopies(store, ring, entropy, key);
+  const { key } = await loadOrCreateStoreKey(store, ring, entropy);
+  await ensureRecentKeyCopies(store, ring, entropy, key);
   if (await isRotated(store, ring)) return;
-  throw mismatch(store, "is having its key records changed by another process", "Run the command again.");
+  throw sealingMismatchError(store, "is having its key records changed by another process", "Run the command again.");
 }
 
 /** Whether the ring's current key opens the store. If not, a rotation was interrupted. */

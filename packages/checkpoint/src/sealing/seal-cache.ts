@@ -10,17 +10,17 @@
  */
 import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
-import { keepKeyCopies, type KeptKey } from "./key-copies.js";
-import { noUsableRecordError, unsealedStore } from "./key-errors.js";
+import { ensureRecentKeyCopies, type KeptKey } from "./key-copies.js";
+import { noUsableRecordError, unsealedStoreError } from "./key-errors.js";
 import type { Entropy, KeyRing } from "./key-ring.js";
-import { encryption, type Seal, signature } from "./seals.js";
+import { createEncryptingSeal, type Seal, createSigningSeal } from "./seals.js";
 import {
-  findStoreKey,
+  loadStoreKey,
   type KeySearch,
-  makeStoreKey,
+  loadOrCreateStoreKey,
   recordStoreKey,
   samplesOf,
-  searchStoreKey,
+  tryKeyRecords,
   type StoreKey,
 } from "./store-key.js";
 
@@ -60,7 +60,7 @@ export class SealCache {
   /** Returns the seal, or undefined for an empty store. It never creates a key, so readers need no write permission. */
   async forReading(): Promise<Seal | undefined> {
     if (this.#cachedKey !== undefined) return this.#cachedKey.seal;
-    const found = await findStoreKey(this.#store, await this.#rereadKeyFile());
+    const found = await loadStoreKey(this.#store, await this.#rereadKeyFile());
     return found && this.#cacheAndMakeSeal(found);
   }
 
@@ -70,7 +70,7 @@ export class SealCache {
   async forWriting(): Promise<Seal> {
     const cached = this.#cachedKey;
     if (cached === undefined) {
-      const storeKey = await makeStoreKey(this.#store, await this.#rereadKeyFile(), this.#options.entropy);
+      const storeKey = await loadOrCreateStoreKey(this.#store, await this.#rereadKeyFile(), this.#options.entropy);
       return this.#cacheAndMakeSeal(storeKey);
     }
     // Check that the key's record still exists. If someone has emptied the bucket, the key is only in memory, and a new
@@ -84,7 +84,7 @@ export class SealCache {
     this.#options.onKeyChanged?.();
     const ring = await this.#rereadKeyFile();
     // `found` is the key from a record that opens with the key file, and `failed` lists the records that do not open.
-    const { found, failed } = await searchStoreKey(this.#store, ring);
+    const { found, failed } = await tryKeyRecords(this.#store, ring);
     if (found !== undefined) return this.#cacheAndMakeSeal(found);
     // The records need a newer key file, so this agent has missed a rotation. A rotation only re-encrypts the records,
     // and never changes the store's key, so the cached seal is still right.
@@ -101,7 +101,7 @@ export class SealCache {
     const cached = this.#cachedKey;
     if (cached === undefined) return undefined;
     if (await this.#isRecordUnchanged(cached)) return cached.seal;
-    const { found } = await searchStoreKey(this.#store, await this.#rereadKeyFile());
+    const { found } = await tryKeyRecords(this.#store, await this.#rereadKeyFile());
     return this.#cacheAndMakeSeal(found ?? cached);
   }
 
@@ -115,12 +115,12 @@ export class SealCache {
     if (cached === undefined) return undefined;
     // First make sure that at least one record opens with the key file, because a new process has no cached key.
     const ring = await this.#rereadKeyFile();
-    const { found, failed } = await searchStoreKey(this.#store, ring);
+    const { found, failed } = await tryKeyRecords(this.#store, ring);
     if (found === undefined && needsOtherKeyFile(failed)) throw noUsableRecordError(this.#store, failed, ring);
     const storeKey = found ?? (await this.#writeKeyBack(cached, ring, failed));
     this.#cacheAndMakeSeal(storeKey);
     // Then bring the other records up to date.
-    const kept = await keepKeyCopies(this.#store, ring, this.#options.entropy, storeKey.key);
+    const kept = await ensureRecentKeyCopies(this.#store, ring, this.#options.entropy, storeKey.key);
     const isRepair = kept.isRepair || this.#hasUnreportedRepair;
     this.#hasUnreportedRepair = false;
     return { ...kept, isRepair };
@@ -141,10 +141,10 @@ export class SealCache {
     // and writing a record would lock that fleet out.
     const backupObjects = await this.#store.list("v1/");
     const samples = await samplesOf(this.#store, backupObjects);
-    const opened = await Promise.all(samples.map(async ({ key: path, stored }) => seal.open(path, stored)));
+    const opened = await Promise.all(samples.map(async ({ key: path, stored }) => seal.openIfAuthentic(path, stored)));
     const holdsForeignData = samples.length > 0 && opened.every((bytes) => bytes === undefined);
     if (holdsForeignData)
-      throw failed.length > 0 ? noUsableRecordError(this.#store, failed, ring) : unsealedStore(this.#store);
+      throw failed.length > 0 ? noUsableRecordError(this.#store, failed, ring) : unsealedStoreError(this.#store);
     const recorded = await recordStoreKey(this.#store, ring, this.#options.entropy, key, failed);
     this.#hasUnreportedRepair = true;
     return recorded;
@@ -167,7 +167,7 @@ export class SealCache {
 
   #cacheAndMakeSeal(found: StoreKey): Seal {
     const { entropy } = this.#options;
-    const seal = this.ring.mode === "signed" ? signature(found.key) : encryption(found.key, entropy);
+    const seal = this.ring.mode === "signed" ? createSigningSeal(found.key) : createEncryptingSeal(found.key, entropy);
     this.#cachedKey = { ...found, seal };
     return seal;
   }

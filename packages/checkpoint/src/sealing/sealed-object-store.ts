@@ -8,8 +8,8 @@
  *   names their hashes.
  * - In an encrypted store, all objects are encrypted, and a chunk is named by an HMAC of its hash.
  *
- * A parameter called `key` is always an object's path. The secret key is inside the `Seal`, whose `close` signs or
- * encrypts an object, and whose `open` returns the content if it is authentic.
+ * A parameter called `key` is always an object's path. The secret key is inside the `Seal`, whose `protect` signs or
+ * encrypts an object, and whose `openIfAuthentic` returns the content if it is authentic.
  *
  * Sealing cannot stop anyone from deleting objects, or from making an older state appear to be the newest. Bucket
  * versioning and object lock protect against that.
@@ -38,7 +38,7 @@ export class SealedObjectStore implements ObjectStore {
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     this.#refuseReserved(key);
     const seal = await this.#sealCache.forWriting();
-    return this.#inner.putIfAbsent(key, this.#isStoredPlain(key) ? bytes : await seal.close(key, bytes));
+    return this.#inner.putIfAbsent(key, this.#isStoredPlain(key) ? bytes : await seal.protect(key, bytes));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
@@ -48,11 +48,11 @@ export class SealedObjectStore implements ObjectStore {
     if (seal === undefined) return undefined;
     const stored = await this.#inner.get(key);
     if (stored === undefined || this.#isStoredPlain(key)) return stored;
-    const bytes = await seal.open(key, stored);
+    const bytes = await seal.openIfAuthentic(key, stored);
     if (bytes !== undefined) return bytes;
     // Authentication has failed. The store may have a new secret key, so reload the seal and try once more.
     const reloadedSeal = await this.#sealCache.reload();
-    const bytesAfterReload = await reloadedSeal?.open(key, stored);
+    const bytesAfterReload = await reloadedSeal?.openIfAuthentic(key, stored);
     if (bytesAfterReload !== undefined) return bytesAfterReload;
     // A chunk is requested only because an authentic manifest lists it, so a bad chunk counts as damage. Nothing
     // vouches for any other object, such as a manifest, so it may be a forgery.
@@ -96,7 +96,7 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   /** Repairs the encrypted copies of the secret key, which the store keeps under the reserved prefix `SEALING`. */
-  async keepKey(): Promise<KeptKey | undefined> {
+  async maintainKeyRecords(): Promise<KeptKey | undefined> {
     return this.#sealCache.maintainRecords();
   }
 

@@ -10,7 +10,7 @@ import { asAppError } from "@patina/base";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readManifest } from "../manifest/catalog.js";
 import { fetchContent } from "../restoring/fetch-content.js";
-import { latestGeneration, openGeneration } from "../manifest/generation.js";
+import { readLatestGenerationRecord, openGeneration } from "../manifest/generation.js";
 import { chunkKey, generationKey, manifestKey } from "../manifest/keys.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { Manifest } from "../manifest/manifest.js";
@@ -182,7 +182,9 @@ for (const mode of MODES) {
       }
       await replace(bucket, key, genuine);
       await bucket.putIfAbsent(generationKey("iad", 2), (await bucket.get(generationKey("iad", 1))) ?? genuine);
-      await expect(latestGeneration(sealed(bucket, ring), "iad")).rejects.toMatchObject({ code: "checkpoint-forged" });
+      await expect(readLatestGenerationRecord(sealed(bucket, ring), "iad")).rejects.toMatchObject({
+        code: "checkpoint-forged",
+      });
     });
 
     test("detects one flipped bit in any object", async () => {
@@ -193,7 +195,9 @@ for (const mode of MODES) {
           await replace(bucket, key, genuine.with(at, (genuine[at] ?? 0) ^ 1));
           const store = sealed(bucket, ring);
           const report = await verifyCheckpoint(store, "iad", "latest", { data: true });
-          const generation = await latestGeneration(store, "iad").catch((error: unknown) => asAppError(error).code);
+          const generation = await readLatestGenerationRecord(store, "iad").catch(
+            (error: unknown) => asAppError(error).code,
+          );
           const seen = [...report.findings.map(({ object }) => object), generation === "checkpoint-forged" ? key : ""];
           expect(seen, `${key} at ${at}`).toContain(key);
         }

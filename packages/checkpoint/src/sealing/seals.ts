@@ -17,9 +17,9 @@ export interface Seal {
   /** The number of bytes that sealing adds to an object. */
   readonly overhead: number;
   /** Returns the signed or encrypted form of an object. */
-  close: (name: string, bytes: Uint8Array) => Promise<Uint8Array>;
+  protect: (name: string, bytes: Uint8Array) => Promise<Uint8Array>;
   /** The original bytes, or undefined if they were not sealed with this key under this name. */
-  open: (name: string, stored: Uint8Array) => Promise<Uint8Array | undefined>;
+  openIfAuthentic: (name: string, stored: Uint8Array) => Promise<Uint8Array | undefined>;
 }
 
 const SIGNATURE_PREFIX = Buffer.from("\npatina-signed:");
@@ -27,7 +27,7 @@ const MAGIC = Buffer.from("PTN1");
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-export function signature(storeKey: Uint8Array): Seal {
+export function createSigningSeal(storeKey: Uint8Array): Seal {
   const key = derived(storeKey, "sign");
   const sign = (name: string, bytes: Uint8Array): Buffer => {
     const mac = createHmac("sha256", key).update(name).update(Buffer.alloc(1)).update(bytes).digest("hex");
@@ -36,8 +36,8 @@ export function signature(storeKey: Uint8Array): Seal {
   const overhead = SIGNATURE_PREFIX.length + 64;
   return {
     overhead,
-    close: async (name, bytes) => Buffer.concat([bytes, sign(name, bytes)]),
-    open: async (name, stored) => {
+    protect: async (name, bytes) => Buffer.concat([bytes, sign(name, bytes)]),
+    openIfAuthentic: async (name, stored) => {
       if (stored.length < overhead) return undefined;
       const bytes = stored.subarray(0, stored.length - overhead);
       return timingSafeEqual(stored.subarray(bytes.length), sign(name, bytes)) ? bytes : undefined;
@@ -45,12 +45,12 @@ export function signature(storeKey: Uint8Array): Seal {
   };
 }
 
-export function encryption(storeKey: Uint8Array, entropy: Entropy): Seal {
+export function createEncryptingSeal(storeKey: Uint8Array, entropy: Entropy): Seal {
   const key = derived(storeKey, "seal");
   const overhead = MAGIC.length + NONCE_BYTES + TAG_BYTES;
   return {
     overhead,
-    close: async (name, bytes) => {
+    protect: async (name, bytes) => {
       const nonce = entropy(NONCE_BYTES);
       const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(Buffer.from(name));
       const sealed: Uint8Array[] = [MAGIC, nonce];
@@ -58,7 +58,7 @@ export function encryption(storeKey: Uint8Array, entropy: Entropy): Seal {
       cipher.final();
       return Buffer.concat([...sealed, cipher.getAuthTag()]);
     },
-    open: async (name, stored) => {
+    openIfAuthentic: async (name, stored) => {
       if (stored.length < overhead || !MAGIC.equals(stored.subarray(0, MAGIC.length))) return undefined;
       const ciphertextStart = MAGIC.length + NONCE_BYTES;
       const ciphertextEnd = stored.length - TAG_BYTES;

@@ -8,7 +8,7 @@
 import { AppError } from "@patina/base";
 import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
-import { mismatch, noUsableRecordError, recordLostError, unsealedStore } from "./key-errors.js";
+import { sealingMismatchError, noUsableRecordError, recordLostError, unsealedStoreError } from "./key-errors.js";
 import { type Opened, repairFlippedBit, wrapKey } from "./key-record.js";
 import type { Entropy, KeyRing } from "./key-ring.js";
 import { looksSealed } from "./seals.js";
@@ -49,11 +49,11 @@ export interface KeySearch {
  * Tries the records, newest first, until one opens. Throws `sealing-mismatch` if the store is only signed while the key
  * file is for encryption, or the reverse.
  */
-export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise<KeySearch> {
+export async function tryKeyRecords(store: ObjectStore, ring: KeyRing): Promise<KeySearch> {
   const failed: ReadRecord[] = [];
   const foundIn = ({ object, bytes }: ReadRecord, { mode, key }: Opened): KeySearch => {
     if (mode === ring.mode) return { found: { key, object, bytes }, failed };
-    throw mismatch(store, `is ${mode}, the key file says ${ring.mode}`, "Use the key file of this store.");
+    throw sealingMismatchError(store, `is ${mode}, the key file says ${ring.mode}`, "Use the key file of this store.");
   };
   for await (const record of readRecords(store, await listRecords(store), ring)) {
     if (record.reading.kind === "opened") return foundIn(record, record.reading);
@@ -70,19 +70,19 @@ export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise
  * Returns the store's key, or undefined if the store is empty and has no key yet. Throws with the reason if no record
  * opens.
  */
-export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<StoreKey | undefined> {
-  const { found, failed } = await searchStoreKey(store, ring);
+export async function loadStoreKey(store: ObjectStore, ring: KeyRing): Promise<StoreKey | undefined> {
+  const { found, failed } = await tryKeyRecords(store, ring);
   if (found !== undefined) return found;
   if (failed.length > 0) throw noUsableRecordError(store, failed, ring);
   const listed = await store.list("v1/");
   if (listed.length === 0) return undefined;
   // The store had no records, but has checkpoints. Another process may just have written both, so search again.
-  const keyCreatedMeanwhile = (await searchStoreKey(store, ring)).found;
+  const keyCreatedMeanwhile = (await tryKeyRecords(store, ring)).found;
   if (keyCreatedMeanwhile !== undefined) return keyCreatedMeanwhile;
   // The store has objects but no key record. Either it was never sealed, or it has lost its records.
   const samples = await samplesOf(store, listed);
   const wasSealed = samples.some(({ stored }) => looksSealed(stored));
-  throw wasSealed ? recordLostError(store) : unsealedStore(store);
+  throw wasSealed ? recordLostError(store) : unsealedStoreError(store);
 }
 
 /** Returns the path (`key`, as in S3) and the bytes of a few of the listed objects. */
@@ -101,8 +101,8 @@ export async function samplesOf(
 }
 
 /** Returns the existing key or creates one. Processes that do so at once all get the same key. */
-export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<StoreKey> {
-  return (await findStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)), []);
+export async function loadOrCreateStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<StoreKey> {
+  return (await loadStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)), []);
 }
 
 /**
@@ -122,7 +122,7 @@ export async function recordStoreKey(
   const newRecord = (): Uint8Array => wrapKey(key, ring, entropy);
   const isWinner = (await store.putIfAbsent(recordName(nextNumber), newRecord())) === "created";
   if (isWinner) await addRecords(store, nextNumber, KEY_COPIES - 1, newRecord);
-  const recordedKey = await findStoreKey(store, ring);
+  const recordedKey = await loadStoreKey(store, ring);
   if (recordedKey !== undefined) return recordedKey;
   throw new AppError("object-store", `${store.url} does not list ${recordName(nextNumber)}, which was just written`);
 }

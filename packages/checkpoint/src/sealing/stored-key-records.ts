@@ -4,7 +4,7 @@
  * the keys in the operator's key file (the ring). New records get new numbers, so nothing has to be overwritten.
  */
 import type { ObjectStore, StoredObject } from "../object-store.js";
-import { readRecord, type UnwrapResult } from "./key-record.js";
+import { unwrapKey, type UnwrapResult } from "./key-record.js";
 import type { KeyRing } from "./key-ring.js";
 
 export const SEALING = "sealing/";
@@ -47,7 +47,7 @@ export async function* readRecords(
   for (const { key: object, modifiedAtMs } of listed.slice(0, most)) {
     const bytes = await store.get(object);
     // A listed record can be missing if a rotation has just deleted it.
-    if (bytes !== undefined) yield { object, modifiedAtMs, bytes, reading: readRecord(bytes, ring) };
+    if (bytes !== undefined) yield { object, modifiedAtMs, bytes, reading: unwrapKey(bytes, ring) };
   }
 }
 

@@ -49,7 +49,7 @@ export class UnsealedObjectStore implements ObjectStore {
    * Agents call this regularly to maintain the stored copies of a store's encryption key. This store has no such key,
    * so the method only checks that it has not been given one in the meantime.
    */
-  async keepKey(): Promise<undefined> {
+  async maintainKeyRecords(): Promise<undefined> {
     await this.#check();
     return undefined;
   }

@@ -28,14 +28,14 @@ export async function readChunk(
   const contentOrFinding = await readObject(objects, key, chunk, unpack);
   if (contentOrFinding instanceof Uint8Array) return { plain: contentOrFinding };
   for (const copy of await copiesOf(objects, cluster, chunk)) {
-    const plain = copy === key ? undefined : (await intactObject(objects, copy, chunk, unpack))?.plain;
+    const plain = copy === key ? undefined : (await readCopyIfIntact(objects, copy, chunk, unpack))?.plain;
     if (plain !== undefined) return { plain, finding: contentOrFinding };
   }
   return { finding: contentOrFinding };
 }
 
 /** Compares sizes only. Undefined if the object that the manifest names, or a copy of it, has the right size. */
-export async function headChunk(
+export async function findChunkSizeProblem(
   objects: ObjectStore,
   cluster: string,
   chunk: ChunkDescription,
@@ -54,7 +54,7 @@ export async function headChunk(
  * The content and the description of an object if it is an intact copy of the chunk, however it was compressed;
  * undefined otherwise.
  */
-export async function intactObject(
+export async function readCopyIfIntact(
   objects: ObjectStore,
   key: string,
   wanted: ChunkDescription,

@@ -9,7 +9,7 @@ import { stat } from "node:fs/promises";
 import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { GRACE_MS } from "../gc/gc-timing.js";
-import { intactObject } from "./chunk-object.js";
+import { readCopyIfIntact } from "./chunk-object.js";
 import type { Pack, PackedChunk } from "./chunk-codec.js";
 import { type Chunk, readChunks } from "./chunking.js";
 import { chunkKey } from "../manifest/keys.js";
@@ -79,7 +79,7 @@ async function putChunk(
     const existing = await objects.head(key);
     if (existing?.isArchived === true) continue;
     // Read the copy in full before reusing it, because its size would not reveal a flipped bit.
-    const intactCopy = await intactObject(objects, key, described);
+    const intactCopy = await readCopyIfIntact(objects, key, described);
     if (intactCopy !== undefined) return intactCopy.described;
   }
   throw new AppError("object-store", `${objects.url} has damaged ${COPIES_A_DAY} copies of one chunk today`, {

@@ -39,7 +39,7 @@ import { JoinTokens } from "./join-tokens.js";
 import { MemberIdentity } from "./member-identity.js";
 import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
-import { isNeighbour, ownHostNames } from "./own-addresses.js";
+import { isForOtherPortOnHost, ownHostNames } from "./own-addresses.js";
 
 /** How often the table of tokens is polled. Polling finds revocations that arrived without a `changed` event. */
 const CHECK_EVERY_SECONDS = 2;
@@ -52,7 +52,10 @@ const LEARNED_PER_CLUSTER_MAX = 2000;
 export interface AccessParts {
   readonly config: DaemonConfig;
   readonly node: NodeId;
-  readonly driver: Pick<AgentDriver, "database" | "write" | "onEvent" | "shutOut" | "isShutOut" | "members">;
+  readonly driver: Pick<
+    AgentDriver,
+    "database" | "write" | "onEvent" | "blockRevokedMembers" | "wasRejectedAsRevoked" | "members"
+  >;
   /** This member's certificate, and a way to subscribe to its renewals. Undefined if the cluster uses plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
@@ -76,7 +79,7 @@ export class Access implements AccessPort {
   /** Caches this cluster's parsed CA certificates, together with the PEM text that they were parsed from. */
   #ownCaCache: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
 
-  /** Undoes `identifyRequests`. */
+  /** Undoes `signOutgoingRequests`. */
   #releaseIdentity = (): void => undefined;
 
   private constructor(parts: AccessParts, authorities: AuthoritiesWatch) {
@@ -118,7 +121,7 @@ export class Access implements AccessPort {
     this.#saveMissingRevocationsRegularly();
 
     this.guard = this.#createGuard(rules);
-    metrics.watchUnfitCallers(() => this.unfit.list().length);
+    metrics.addUnfitCallersGauge(() => this.unfit.list().length);
   }
 
   /** Throws `config-invalid` if access is enforced in a plaintext cluster, whose members could not authenticate. */
@@ -149,7 +152,7 @@ export class Access implements AccessPort {
   }
 
   /** The error with which requests are rejected once this agent has learned that its own host was revoked. */
-  get revoked(): AppError | undefined {
+  get ownHostRevokedError(): AppError | undefined {
     if (!this.revocations.has(this.#ownHostId)) return undefined;
     const { node, config } = this.#parts;
     // This error code makes commands and routers fail over to another agent.
@@ -186,10 +189,10 @@ export class Access implements AccessPort {
   }
 
   /** Makes this process sign all its later requests to other agents with the member's certificate. */
-  identifyRequests(): void {
+  signOutgoingRequests(): void {
     const { security } = this.#parts;
     if (security === undefined) return;
-    const otherClustersCas = (): string => this.#otherClustersCas.texts;
+    const otherClustersCas = (): string => this.#otherClustersCas.pemBundle;
     this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, otherClustersCas));
   }
 
@@ -210,8 +213,8 @@ export class Access implements AccessPort {
   #disconnectRevokedHosts(): void {
     const { config, driver } = this.#parts;
     const { revocations } = this;
-    const shutOut = (): void => driver.shutOut(revocations.hostsOf(config.cluster.name));
-    revocations.onGrown(shutOut);
+    const shutOut = (): void => driver.blockRevokedMembers(revocations.hostsOf(config.cluster.name));
+    revocations.onNewRevocations(shutOut);
     shutOut();
   }
 
@@ -233,7 +236,9 @@ export class Access implements AccessPort {
     const { driver, log } = this.#parts;
     const writeMissing = async (): Promise<void> => {
       const lostRows = this.revocations.findMissingRows();
-      const ownRevocation = driver.isShutOut ? this.revocations.rowsToRevoke([this.#ownHostId], "a peer") : [];
+      const ownRevocation = driver.wasRejectedAsRevoked
+        ? this.revocations.rowsToRevoke([this.#ownHostId], "a peer")
+        : [];
       const missing = [...lostRows, ...ownRevocation];
       if (missing.length > 0) await this.#commit(missing);
     };
@@ -246,11 +251,11 @@ export class Access implements AccessPort {
     return new Guard({
       ...rules,
       mode: config.api.access ?? "open",
-      shutOut: () => this.revoked,
+      shutOut: () => this.ownHostRevokedError,
       names: ownHostNames(config),
-      isNeighbour: (addressee) => isNeighbour(config.api, addressee),
+      isNeighbour: (addressee) => isForOtherPortOnHost(config.api, addressee),
       tokenOf: (id) => this.tokens.find(id),
-      onUsed: (used) => this.endings.note(used),
+      onUsed: (used) => this.endings.noteUse(used),
       now: systemNow,
       onRefused: (code) => metrics.onApiRefused(code),
       onUnfit: (caller) => log.warn(caller, "a caller of the API would be rejected if api.access were enforce"),

@@ -46,7 +46,7 @@ export class AuthoritiesWatch {
   }
 
   /** All the CA certificates as one PEM text. It is precomputed, because every outgoing HTTPS request needs it. */
-  get texts(): string {
+  get pemBundle(): string {
     return this.#texts;
   }
 

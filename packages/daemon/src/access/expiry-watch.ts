@@ -2,7 +2,7 @@
  * Lets `patina status` warn about tokens, join tokens and client certificates that expire soon. Tokens and certificates
  * cause a warning only if a client still uses them. Suppose that a proxy calls with a token that expires tomorrow:
  *
- * 1. The API's guard calls `note`, which remembers the token in memory.
+ * 1. The API's guard calls `noteUse`, which remembers the token in memory.
  * 2. A later `update` sees that the token expires soon, and writes a replicated record of this use.
  * 3. Every agent computes its warnings from these records, so they are the same everywhere and survive restarts.
  * 4. Some time after the expiry, an `update` deletes the record.
@@ -19,8 +19,8 @@ import { Rng, type RowWrite, safeWallMsOf } from "@patina/base";
 import {
   ACCESS_RECORDS,
   readRecords,
-  recordDeletion,
-  recordRow,
+  buildRecordDeletion,
+  buildRecordWrite,
   recordsById,
   type ReplicatedDatabase,
 } from "@patina/database";
@@ -69,7 +69,7 @@ export class ExpiryWatch {
   }
 
   /** Notes that a request has used this credential. */
-  note(used: UsedCredential): void {
+  noteUse(used: UsedCredential): void {
     if (this.#recentlyUsed.size < SEEN_MAX) this.#recentlyUsed.set(used.id, used);
   }
 
@@ -125,14 +125,14 @@ export class ExpiryWatch {
     const obsoleteBeforeMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
     const deletions: RowWrite[] = [];
     for (const [key, { endMs }] of this.#storedUses) {
-      if (endMs < obsoleteBeforeMs) deletions.push(recordDeletion(USE, [key]));
+      if (endMs < obsoleteBeforeMs) deletions.push(buildRecordDeletion(USE, [key]));
     }
     // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
     // has expired.
     for (const { parts: key, details: extension } of readRecords(database, EXTENSION)) {
       const [tokenId = ""] = key;
       const hasExpired = extension !== undefined && extension.expiresMs < obsoleteBeforeMs;
-      if (hasExpired && tokens.find(tokenId) === undefined) deletions.push(recordDeletion(EXTENSION, key));
+      if (hasExpired && tokens.find(tokenId) === undefined) deletions.push(buildRecordDeletion(EXTENSION, key));
     }
     return deletions;
   }
@@ -147,7 +147,7 @@ export class ExpiryWatch {
       const validity = used.kind === "token" ? tokenValidity(this.#parts.tokens, id) : used;
       if (validity === undefined) continue;
       const use = { ...validity, kind: used.kind, id, at: nowMs };
-      if (isWorthRecording(use, this.#storedUses)) rows.push(recordRow(USE, [useKey(use)], use));
+      if (isWorthRecording(use, this.#storedUses)) rows.push(buildRecordWrite(USE, [useKey(use)], use));
     }
     return rows;
   }

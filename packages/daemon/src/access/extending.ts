@@ -3,7 +3,7 @@
  * an _extension_, a record that the caller stores beside the token. Some tokens can be extended only with the signature
  * of an operator's certificate, which is also checked here.
  */
-import { type Extension, termOf, type TokenRules } from "@patina/api";
+import { type Extension, expiryAfterExtension, type TokenRules } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Api, Body } from "@patina/contract";
 
@@ -40,9 +40,9 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
     const message = `an extension of the token ${id} needs the signature of an operator's certificate`;
     throw new AppError("right-missing", message, { hint: SIGNING_HINT, details: { right: "operate" } });
   }
-  // Verify the signature: `signers` is empty unless it is valid. `termOf` would skip an extension that merely equals
+  // Verify the signature: `signers` is empty unless it is valid. `expiryAfterExtension` would skip an extension that merely equals
   // the current expiry, so 0 is passed as that expiry.
-  const { signers } = termOf(id, 0, extension, needsSignature, rules);
+  const { signers } = expiryAfterExtension(id, 0, extension, needsSignature, rules);
   if (signers.length > 0 && !signers.some(rules.isRevoked)) return extension;
   throw new AppError("bad-request", "the extension's signature is not that of a valid operator", {
     hint: SIGNING_HINT,

@@ -3,14 +3,14 @@
  * the tokens, and let agents warn before a token expires. A join token is valid because of its own signature, so it
  * also works without a record, and a record alone admits no host.
  */
-import { type JoinTokensPort, type ListedJoinToken, termOf, type TokenRules } from "@patina/api";
+import { type JoinTokensPort, type ListedJoinToken, expiryAfterExtension, type TokenRules } from "@patina/api";
 import type { RowWrite } from "@patina/base";
 import { expiryOf, nodeOfKey, tokenId } from "@patina/security";
 import {
   ACCESS_RECORDS,
   type DetailsOf,
-  recordDeletion,
-  recordRow,
+  buildRecordDeletion,
+  buildRecordWrite,
   recordsById,
   type ReplicatedDatabase,
 } from "@patina/database";
@@ -52,7 +52,7 @@ export class JoinTokens implements JoinTokensPort {
    * Returns a token's expiry time, including any extension, in Unix milliseconds. Any member could write an extension
    * record, so an extension counts only if an operator has signed it.
    */
-  endOf({ id, expiresMs }: { readonly id: string; readonly expiresMs: number }): number {
+  expiryMsOf({ id, expiresMs }: { readonly id: string; readonly expiresMs: number }): number {
     return this.#effectiveExpiry(id, expiresMs).endMs;
   }
 
@@ -67,7 +67,7 @@ export class JoinTokens implements JoinTokensPort {
     const records = this.#records();
     const details = records.get(id) ?? { expiresMs, networks, authority, at: Math.floor(rules.wallMs()) };
     if (!records.has(id))
-      await commit([...this.#deletionsToMakeRoom([...records.keys()]), recordRow(JOIN, [id], details)]);
+      await commit([...this.#deletionsToMakeRoom([...records.keys()]), buildRecordWrite(JOIN, [id], details)]);
     return this.#describe(id, details, this.#validCaIds());
   }
 
@@ -101,7 +101,7 @@ export class JoinTokens implements JoinTokensPort {
         .map(({ id }) => id),
     );
     return ids.flatMap((id) =>
-      keptIds.has(id) ? [] : [recordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.database, id)],
+      keptIds.has(id) ? [] : [buildRecordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.database, id)],
     );
   }
 
@@ -117,7 +117,7 @@ export class JoinTokens implements JoinTokensPort {
     const extension = readExtension(database, id);
     const needsSignature = true;
     // `signers` has the id of the signing certificate, and is empty unless the signature is valid.
-    const term = termOf(id, expiresMs, extension, needsSignature, rules);
+    const term = expiryAfterExtension(id, expiresMs, extension, needsSignature, rules);
     const isValidlySigned = term.signers.length > 0 && !term.signers.some(rules.isRevoked);
     return isValidlySigned ? { ...term, extendedMs: extension?.at } : { endMs: expiresMs, signers: [] };
   }

@@ -12,7 +12,7 @@ import type { DaemonConfig } from "../config/config.js";
  * and the request names `iad-1:9090`, where a second agent may listen. Only the advertised host name is checked,
  * because an address such as `lb:443` may be a load balancer in front of this agent.
  */
-export function isNeighbour({ advertise, address }: DaemonConfig["api"], { host, port }: Addressee): boolean {
+export function isForOtherPortOnHost({ advertise, address }: DaemonConfig["api"], { host, port }: Addressee): boolean {
   if (advertise === undefined || port === undefined) return false;
   const advertised = new URL(advertise);
   if (host !== advertised.hostname) return false;

@@ -45,7 +45,7 @@ export class Revocations {
   }
 
   /** Registers a listener that is called whenever `reload` finds new revocations. */
-  onGrown(listener: () => void): void {
+  onNewRevocations(listener: () => void): void {
     this.#listeners.push(listener);
   }
 

@@ -4,12 +4,12 @@
  * Bob revokes her certificate but asks to keep the token, so his credential replaces hers among its issuers.
  *
  * A cluster can also require that tokens with the `operate` permission are signed with an operator's certificate
- * (`needsGrant`). Ann's signature becomes worthless, so Bob must then send his own with the transfer.
+ * (`needsOperatorSignature`). Ann's signature becomes worthless, so Bob must then send his own with the transfer.
  */
 import {
   checkToken,
   type KeptTokens,
-  needsGrant,
+  needsOperatorSignature,
   type StoredToken,
   type TokenOrigin,
   type TokenRules,
@@ -41,8 +41,9 @@ export function transferRow(token: StoredToken, transfer: Transfer, rules: Token
   const after = checkToken({ ...token, origin }, rules);
   const { ids: requiredCredentials } = after; // Revoking any of these would invalidate the transferred token.
   const dependsOnRevoked = requiredCredentials.includes(revokedId);
-  // `defect` returns any reason, other than its expiry, why the token is invalid.
-  const isAsValidAsBefore = (): boolean => after.endMs >= before.endMs && after.defect() === before.defect();
+  // `problemIgnoringExpiry` returns any reason, other than its expiry, why the token is invalid.
+  const isAsValidAsBefore = (): boolean =>
+    after.endMs >= before.endMs && after.problemIgnoringExpiry() === before.problemIgnoringExpiry();
   if (!dependsOnRevoked && isAsValidAsBefore()) return originRow(token.id, origin);
   const why = callerIds.includes(revokedId)
     ? "the caller's own credential would be revoked too"
@@ -57,7 +58,7 @@ function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: Toke
   const remainingIssuers = issuers.filter((issuer) => issuer !== revokedId);
   const unsigned = { by, at, issuers: joinIssuers(remainingIssuers, callerIds) };
   // Drop signatures that are not required. Earlier releases check only Ann's, and would reject the token because of it.
-  if (!needsGrant(token, rules)) return unsigned;
+  if (!needsOperatorSignature(token, rules)) return unsigned;
   // `grant` is the creator's signature (Ann's), and `keeper` is that of the operator who takes over (Bob's).
   const keeper = signed && {
     certificate: signed.certificate,

@@ -9,8 +9,8 @@ import {
   ACCESS_RECORDS,
   readRecord,
   readRecords,
-  recordDeletion,
-  recordRow,
+  buildRecordDeletion,
+  buildRecordWrite,
   type ReplicatedDatabase,
   TIME_MS_MAX,
   TOKENS,
@@ -48,12 +48,12 @@ export function tokenRows({ id, name, right, hash, expiresMs, origin: tokenOrigi
 }
 
 export function originRow(id: string, tokenOrigin: TokenOrigin): RowWrite {
-  return recordRow(ORIGIN, [id], tokenOrigin);
+  return buildRecordWrite(ORIGIN, [id], tokenOrigin);
 }
 
 export function tokenDeletions(database: ReadableDatabase, { id, origin: tokenOrigin }: StoredToken): RowWrite[] {
   const kinds = tokenOrigin === undefined ? [TOKEN] : [TOKEN, ORIGIN];
-  return [...kinds.map((kind) => recordDeletion(kind, [id])), ...extensionDeletions(database, id)];
+  return [...kinds.map((kind) => buildRecordDeletion(kind, [id])), ...extensionDeletions(database, id)];
 }
 
 /** Returns the token's extension with the latest expiry. There can be several if two agents extended it at once. */
@@ -65,16 +65,16 @@ export function readExtension(database: ReadableDatabase, id: string): Extension
 /** Returns the rows that store a new extension, and delete the token's other extensions that this agent knows. */
 export function extensionRows(database: ReadableDatabase, id: string, next: Extension): RowWrite[] {
   // An extension with the same expiry has the same key. It is overwritten, and so is left out of the deletions.
-  const row = recordRow(EXTENSION, [id, String(next.expiresMs)], next);
+  const row = buildRecordWrite(EXTENSION, [id, String(next.expiresMs)], next);
   return [...extensionDeletions(database, id).filter(({ values }) => values["id"] !== row.values["id"]), row];
 }
 
 export function extensionDeletions(database: ReadableDatabase, id: string): RowWrite[] {
-  return readRecords(database, EXTENSION, id).map(({ parts }) => recordDeletion(EXTENSION, parts));
+  return readRecords(database, EXTENSION, id).map(({ parts }) => buildRecordDeletion(EXTENSION, parts));
 }
 
 export function revocationRow({ id, by, atMs }: Revocation): RowWrite {
-  return recordRow(REVOCATION, [id], { by, at: Math.floor(atMs) });
+  return buildRecordWrite(REVOCATION, [id], { by, at: Math.floor(atMs) });
 }
 
 function tokenFromRow(database: ReadableDatabase, [id, name, right, hash, expires]: readonly unknown[]): StoredToken {

@@ -117,7 +117,7 @@ test("a join token loses its extension when the operator who signed it is revoke
   await joinTokens.record({ id, expires_ms: NOW, networks: [], authority });
   expect((await joinTokens.extend(id, extension(id, signer)))?.endMs).toBeGreaterThan(NOW);
   await tokens.revokeCredential(idOf(signer), CALLER);
-  expect(joinTokens.endOf({ id, expiresMs: NOW })).toBe(NOW);
+  expect(joinTokens.expiryMsOf({ id, expiresMs: NOW })).toBe(NOW);
 });
 
 test("an agent without certificates refuses to start with enforced access", async () => {

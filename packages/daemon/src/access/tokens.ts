@@ -10,7 +10,7 @@ import {
   checkToken,
   hashOf,
   type KeptTokens,
-  needsGrant,
+  needsOperatorSignature,
   newTokenText,
   scopeText,
   type StoredToken,
@@ -19,7 +19,7 @@ import {
 } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
-import { grantedBy, tokenId as credentialIdOf } from "@patina/security";
+import { verifyGrant, tokenId as credentialIdOf } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs, newBytes } from "@patina/system";
 import type { Revocations } from "./revocations.js";
@@ -125,9 +125,9 @@ export class Tokens implements TokensPort {
     const { database, rules, commit } = this.#parts;
     const token = readToken(database, id);
     if (token === undefined) return undefined;
-    const { endMs, defect } = this.check(token);
+    const { endMs, problemIgnoringExpiry: defect } = this.check(token);
     const extension = extensionFor(
-      { id, endMs, defect: defect(), needsSignature: needsGrant(token, rules) },
+      { id, endMs, defect: defect(), needsSignature: needsOperatorSignature(token, rules) },
       request,
       rules,
     );
@@ -179,7 +179,7 @@ export class Tokens implements TokensPort {
         "in this cluster, a token with the operate permission needs the signature of an operator's certificate";
       throw new AppError("right-missing", message, { hint, details: { right: "operate" } });
     }
-    const signer = grantedBy(grant, token, cluster, authoritiesOf, wallMs());
+    const signer = verifyGrant(grant, token, cluster, authoritiesOf, wallMs());
     let problem: string | undefined;
     if ("refused" in signer) problem = signer.refused;
     else if (isRevoked(signer.id)) problem = "its certificate was revoked";

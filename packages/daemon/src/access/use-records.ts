@@ -61,7 +61,7 @@ export function tokenValidity(
 ): (ValidityPeriod & { readonly name: string }) | undefined {
   const token = tokens.find(id);
   if (token === undefined) return undefined;
-  const { endMs, defect } = tokens.check(token);
+  const { endMs, problemIgnoringExpiry: defect } = tokens.check(token);
   const { name, origin, extension } = token;
   // A token without a recorded creation time counts as long-lived.
   const createdMs = origin?.at ?? 0;

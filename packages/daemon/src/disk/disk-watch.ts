@@ -13,7 +13,7 @@ import type { ReplicatedDatabase } from "@patina/database";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
 
 export interface DiskWatchOptions {
-  readonly dataDir: Pick<DataDir, "path" | "whyUnsaved" | "saveAgain">;
+  readonly dataDir: Pick<DataDir, "path" | "whyUnsaved" | "retryUnsavedFiles">;
   readonly database: Pick<ReplicatedDatabase, "disk" | "resume">;
   readonly onFatal: (error: AppError) => void;
 }
@@ -81,7 +81,7 @@ export class DiskWatch {
     const { dataDir, database, onFatal } = this.#options;
     const needsRestart = database.disk.trouble === "doubtful";
     this.#passedProbes = needsRestart ? this.#passedProbes + 1 : 0;
-    dataDir.saveAgain(); // Retries any files that could not be saved.
+    dataDir.retryUnsavedFiles(); // Retries any files that could not be saved.
     database.resume(); // Resumes writes only if the disk was merely full.
     if (this.#passedProbes === PROBES_BEFORE_RESTART) onFatal(recoveredError(dataDir.path));
   }

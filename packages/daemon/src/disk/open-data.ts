@@ -82,12 +82,14 @@ export async function openData(
  * real database would still end at 7, and would later issue a different transaction 8.
  */
 export function prepareForWrites(database: ReplicatedDatabase, fallbackCopy: FallbackCopy | undefined): void {
-  if (fallbackCopy !== undefined) return database.disk.giveUp(new AppError("store-failed", fallbackCopy.reason));
+  if (fallbackCopy !== undefined)
+    return database.disk.refuseWritesUntilReopen(new AppError("store-failed", fallbackCopy.reason));
   try {
-    database.emptyLog();
+    database.truncateWal();
   } catch (thrown) {
     // The agent can start although the database is busy or the disk is failing.
-    const isTolerable = thrown instanceof AppError && (thrown.code === "store-busy" || database.disk.isOfDisk(thrown));
+    const isTolerable =
+      thrown instanceof AppError && (thrown.code === "store-busy" || database.disk.isCausedByDiskFailure(thrown));
     if (!isTolerable) throw thrown;
   }
 }

@@ -17,7 +17,7 @@ import {
   readEvent,
   readEvents,
   type StoredEvent,
-  surplusEvents,
+  surplusEventDeletions,
 } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
@@ -56,7 +56,7 @@ export class EventRecord implements EventsPort {
   }
 
   /** Records the start of an action, runs `work`, and then records whether it has succeeded. */
-  async during<T>(
+  async runAndRecord<T>(
     actor: Actor,
     recorded: RecordedAction,
     work: () => Promise<T> | T,
@@ -86,7 +86,7 @@ export class EventRecord implements EventsPort {
   }
 
   /** Records an action that has already succeeded. A failed write is only logged. */
-  async done(actor: Actor, recorded: RecordedAction, detail?: string): Promise<void> {
+  async recordDone(actor: Actor, recorded: RecordedAction, detail?: string): Promise<void> {
     await this.#tryWrite(this.#newStart(actor, recorded), { outcome: "done", detail });
   }
 
@@ -94,7 +94,7 @@ export class EventRecord implements EventsPort {
    * Records a repeated action as one event with a running total of the table rows that it has affected. For example,
    * calls with 100 and then 50 rows leave one event that says "150 rows".
    */
-  async count(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
+  async recordRowCount(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
     const newEvent = (): EventStart => ({ ...this.#newStart(actor, recorded), key: newDbId() });
     const total = this.#totals.findOrStart(actor, recorded, systemNow().monotonicMs, newEvent);
     total.rows += rows;
@@ -105,7 +105,7 @@ export class EventRecord implements EventsPort {
    * Records a finished event whose key and time are already known, such as a restore that this agent has applied. Never
    * throws.
    */
-  async keep(start: Omit<EventStart, "agent">, detail: string): Promise<void> {
+  async recordPastEvent(start: Omit<EventStart, "agent">, detail: string): Promise<void> {
     await this.#tryWrite({ ...start, agent: this.#agentName }, { outcome: "done", detail });
   }
 
@@ -140,8 +140,9 @@ export class EventRecord implements EventsPort {
   /** Writes the event's start unless it is already stored, and its outcome if `end` is given. */
   async #write(start: EventStart, end?: ActionOutcome, mode: WriteMode = "keep-success"): Promise<void> {
     const storedEvent = readEvent(this.#read, start.key);
-    // `surplusEvents` returns the deletions that make room in the log for a new event.
-    const rows: RowWrite[] = storedEvent === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
+    // `surplusEventDeletions` returns the deletions that make room in the log for a new event.
+    const rows: RowWrite[] =
+      storedEvent === undefined ? [...surplusEventDeletions(this.#read), eventStartRow(start)] : [];
     const isStoredOutcomeFinal = mode === "keep-success" && storedEvent?.end?.outcome === "done";
     if (end !== undefined && !isStoredOutcomeFinal)
       rows.push(eventEndRow(start.key, { ...end, atMs: systemNow().wallMs }));

@@ -8,7 +8,7 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { Connectivity } from "./lag.js";
 
 export function connectivityOf(
-  driver: Pick<AgentDriver, "agent" | "accepts" | "membership" | "database">,
+  driver: Pick<AgentDriver, "agent" | "wasLastDialAccepted" | "membership" | "database">,
 ): Connectivity {
   const { agent, membership, database } = driver;
   return {
@@ -17,7 +17,7 @@ export function connectivityOf(
     members: agent.members(),
     reachable: agent.reachable(), // Members with an open TCP connection.
     unheard: membership.unheard, // Members whose UDP datagrams are not arriving.
-    accepts: (address) => driver.accepts(address),
+    wasLastDialAccepted: (address) => driver.wasLastDialAccepted(address),
     workerOf: (node: NodeId) => database.workers.all().get(node),
     now: systemNow(),
   };

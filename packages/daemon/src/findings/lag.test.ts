@@ -13,7 +13,7 @@ const WELL: Connectivity = {
   members: [member("a"), member("c"), member("d", "dead")],
   reachable: ["a", "c"],
   unheard: [],
-  accepts: () => false,
+  wasLastDialAccepted: () => false,
   workerOf: (node) => `worker-${node}`,
   now: { monotonicMs: 40_000, wallMs: 0 },
 };
@@ -29,7 +29,7 @@ test("a current copy has nothing to say", () => {
 });
 
 test("the finding names each stalled member with what arrives from it", () => {
-  const text = stalledFault({ ...STUCK, accepts: (address) => address === "a.internal:1" });
+  const text = stalledFault({ ...STUCK, wasLastDialAccepted: (address) => address === "a.internal:1" });
   expect(text).toContain("this agent's answers may be up to 40 s old");
   expect(text).toContain("From worker-a (a.internal:1), small packets arrive");
   expect(text).toContain("From worker-c (c.internal:1), datagrams arrive");

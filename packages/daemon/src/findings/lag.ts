@@ -22,7 +22,7 @@ export interface Connectivity {
   /** Members from which no datagrams are arriving directly. */
   readonly unheard: readonly NodeId[];
   /** Whether the host at this address accepts connections. */
-  readonly accepts: (address: string) => boolean;
+  readonly wasLastDialAccepted: (address: string) => boolean;
   readonly workerOf: (node: NodeId) => string | undefined;
   readonly now: Now;
 }
@@ -42,7 +42,7 @@ const CAUSES = {
  * cause.
  */
 export function stalledFault(connectivity: Connectivity): string | undefined {
-  const { freshness, members, reachable, unheard, accepts, now } = connectivity;
+  const { freshness, members, reachable, unheard, wasLastDialAccepted: accepts, now } = connectivity;
   if (freshness.stalled.length === 0) return undefined;
   const likelyCause = (node: NodeId): keyof typeof CAUSES => {
     const member = members.find(({ nodeId }) => nodeId === node);

@@ -7,7 +7,7 @@ import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import type { Keyring } from "@patina/security";
 import { Sealer, type SealerOptions } from "@patina/security/sealer";
-import { addressIn, listenError, parseAddress, systemNow, unmapped } from "@patina/system";
+import { tryParseAddress, listenError, parseAddress, systemNow, unmapped } from "@patina/system";
 import { DnsCache } from "./dns-cache.js";
 
 export interface DatagramEvents {
@@ -54,7 +54,7 @@ export class Datagrams {
   }
 
   send(to: string, bytes: Uint8Array): void {
-    const address = addressIn(to);
+    const address = tryParseAddress(to);
     // An invalid address is ignored. To membership, it looks like a member that does not respond.
     if (address === undefined || address.port === 0) return;
     this.#dnsCache.resolve(address.host, (host) => this.#send(host, address.port, bytes));
@@ -62,7 +62,7 @@ export class Datagrams {
 
   /** Resolves a member's `HOST:PORT`, and calls `use` with the `IP:PORT` from which its datagrams would arrive. */
   resolve(name: string, use: (from: string) => void): void {
-    const address = addressIn(name);
+    const address = tryParseAddress(name);
     if (address === undefined) return;
     this.#dnsCache.resolve(address.host, (host) => use(nameOf({ address: host, port: address.port })));
   }
@@ -81,7 +81,7 @@ export class Datagrams {
   }
 
   /** Rejects all further datagrams of these revoked members. */
-  shutOut(nodes: readonly string[]): void {
+  blockRevokedMembers(nodes: readonly string[]): void {
     this.#sealer?.setRevoked(nodes);
   }
 

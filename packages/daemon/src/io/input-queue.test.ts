@@ -1,7 +1,7 @@
 /** Steps run in order, give way to answers, and wait for work that has the database alone. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { InputQueue, untilFull } from "./input-queue.js";
+import { InputQueue, untilDoneOrQueueFull } from "./input-queue.js";
 
 /** Only steps move the clock. */
 function start(stepMs = 0) {
@@ -14,7 +14,9 @@ function start(stepMs = 0) {
   const hold = (name: string) => {
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => (end = resolve));
-    const done = inlet.runExclusively(async (full) => untilFull(ended, full).then(() => void taken.push(name)));
+    const done = inlet.runExclusively(async (full) =>
+      untilDoneOrQueueFull(ended, full).then(() => void taken.push(name)),
+    );
     return { end, done };
   };
   return { inlet, taken, give, hold };
@@ -42,17 +44,17 @@ test("steps wait for work that is alone, and two such works take turns", async (
   give(3, 3);
   second.end();
   await setImmediate();
-  expect([taken, inlet.isHeld]).toEqual([[1], true]);
+  expect([taken, inlet.hasExclusiveWork]).toEqual([[1], true]);
   first.end();
   await second.done;
-  expect([taken, inlet.isHeld]).toEqual([[1, "first", 2, "second", 3], false]);
+  expect([taken, inlet.hasExclusiveWork]).toEqual([[1, "first", 2, "second", 3], false]);
 });
 
 test("a hold counts while it still waits for its turn, since later steps will wait for it", () => {
   const { inlet, give, hold } = start(5);
   give(1, 1);
   hold("next");
-  expect(inlet.isHeld).toBe(true);
+  expect(inlet.hasExclusiveWork).toBe(true);
 });
 
 test("work that fails frees the database", async () => {
@@ -71,7 +73,7 @@ test.each([
   const { done } = hold("ended");
   give(2, steps, bytes);
   await setImmediate();
-  expect(inlet.isHeld).toBe(true);
+  expect(inlet.hasExclusiveWork).toBe(true);
   give(1, 1, bytes);
   await done;
   expect(taken).toHaveLength(steps + 1);

@@ -44,7 +44,7 @@ export class InputQueue {
   }
 
   /** Whether a step that is enqueued now would have to wait for work with exclusive access to the database. */
-  get isHeld(): boolean {
+  get hasExclusiveWork(): boolean {
     return this.#exclusiveCalls > 0;
   }
 
@@ -129,7 +129,7 @@ export class InputQueue {
  * Waits until `work` finishes or the queue is full. Use it for exclusive work in another thread that cannot be
  * interrupted: once too many steps are waiting, they resume although the work is still running.
  */
-export async function untilFull(work: Promise<unknown>, full: AbortSignal): Promise<void> {
+export async function untilDoneOrQueueFull(work: Promise<unknown>, full: AbortSignal): Promise<void> {
   const overflow = new Promise((resolve) =>
     full.aborted ? resolve(undefined) : full.addEventListener("abort", resolve),
   );

@@ -46,10 +46,10 @@ test("changes that keep arriving wait for the second pass, and this thread syncs
   const flushed = flusher.flushBefore(sync, inlet);
   // Only a few wait, since a full queue would end the second pass.
   for (let waiting = 0; rounds.length === 0; await setImmediate()) {
-    if (!inlet.isHeld || waiting++ < 3) inlet.enqueue(receive);
+    if (!inlet.hasExclusiveWork || waiting++ < 3) inlet.enqueue(receive);
   }
   await flushed;
-  expect([rounds, inlet.isHeld]).toEqual([[{ isDurable: true, ownSyncs: 0 }], false]);
+  expect([rounds, inlet.hasExclusiveWork]).toEqual([[{ isDurable: true, ownSyncs: 0 }], false]);
 });
 
 test("a change after the background sync is synced by the store", async () => {

@@ -5,10 +5,10 @@
  */
 import { type FileHandle, open } from "node:fs/promises";
 import type { ReplicatedDatabase } from "@patina/database";
-import { type InputQueue, untilFull } from "./input-queue.js";
+import { type InputQueue, untilDoneOrQueueFull } from "./input-queue.js";
 
 /** The database's side of a flush: it tells how far it has written, and is told how much of that is on disk. */
-type FlushableDatabase = Pick<ReplicatedDatabase, "writeMark" | "noteFlushed">;
+type FlushableDatabase = Pick<ReplicatedDatabase, "writeCount" | "noteFlushed">;
 
 export class LogFlusher {
   readonly #database: FlushableDatabase;
@@ -19,7 +19,7 @@ export class LogFlusher {
    * disk.
    */
   #canTrustSync = true;
-  /** The database's `writeMark` when the last successful sync began. */
+  /** The database's `writeCount` when the last successful sync began. */
   #flushedPosition: number | undefined;
 
   constructor(walPath: string, database: FlushableDatabase) {
@@ -37,8 +37,8 @@ export class LogFlusher {
   async flushBefore(step: () => void, queue: InputQueue): Promise<void> {
     await this.#flush();
     await queue.runExclusively(async (queueFull) => {
-      const needsSecondSync = this.#canTrustSync && this.#flushedPosition !== this.#database.writeMark;
-      if (needsSecondSync) await untilFull(this.#flush(), queueFull);
+      const needsSecondSync = this.#canTrustSync && this.#flushedPosition !== this.#database.writeCount;
+      if (needsSecondSync) await untilDoneOrQueueFull(this.#flush(), queueFull);
       step();
     });
   }
@@ -54,7 +54,7 @@ export class LogFlusher {
       const file = await this.#file;
       if (file === undefined) this.#canTrustSync = false;
       if (file === undefined || !this.#canTrustSync) return;
-      const position = this.#database.writeMark;
+      const position = this.#database.writeCount;
       await file.datasync();
       this.#flushedPosition = position;
       this.#database.noteFlushed(position);

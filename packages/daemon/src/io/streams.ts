@@ -151,7 +151,7 @@ export class Streams {
    * Whether the host accepted the last TCP connection to it. This can be true although no stream works, because a TCP
    * handshake needs only small packets, and no work by the host's agent.
    */
-  accepts(address: string): boolean {
+  wasLastDialAccepted(address: string): boolean {
     return this.#connectAttempts.wasLastAccepted(address);
   }
 
@@ -191,7 +191,7 @@ export class Streams {
    * Terminates the streams of these revoked members immediately, because an orderly close would still accept their
    * frames.
    */
-  shutOut(nodes: readonly NodeId[]): void {
+  blockRevokedMembers(nodes: readonly NodeId[]): void {
     this.#memberTls?.setRevoked(nodes);
     for (const [socket, certificate] of this.#certificates)
       if (this.#memberTls?.isRevoked(certificate)) socket.terminate();

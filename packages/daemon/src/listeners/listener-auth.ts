@@ -13,12 +13,12 @@ import {
   type RequestedAccess,
   type Guard,
   hashOf,
-  type Lease,
+  type AdmittedRequest,
   type Level,
   mayCall,
 } from "@patina/api";
 import { AppError } from "@patina/base";
-import { addressIn, isLoopback } from "@patina/system";
+import { tryParseAddress, isLoopback } from "@patina/system";
 import type { DaemonConfig } from "../config/config.js";
 
 export interface ListenerAccess {
@@ -51,8 +51,8 @@ interface AuthParts {
 export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess): Level | "none" {
   if (listener.token?.text !== undefined) return "none";
   if (listener.anonymous !== undefined) return listener.anonymous;
-  const host = addressIn(listener.address)?.host;
-  const apiHost = addressIn(api.address)?.host;
+  const host = tryParseAddress(listener.address)?.host;
+  const apiHost = tryParseAddress(api.address)?.host;
   // An API at `::` also serves all callers of `0.0.0.0`.
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
@@ -97,11 +97,11 @@ export class ListenerAuth {
    * then ask `admit`. With a fixed token, the result is always false.
    */
   isReader(request: ApiRequest): boolean {
-    return this.#fixedTokenHash === undefined && this.#parts.guard.isReader(request);
+    return this.#fixedTokenHash === undefined && this.#parts.guard.tryAdmitLookup(request);
   }
 
   /** Checks a request's credential and permission, and throws if it is rejected. The result names the caller. */
-  async admit(request: Omit<ApiRequest, "anonymous">, requestedAccess: RequestedAccess): Promise<Lease> {
+  async admit(request: Omit<ApiRequest, "anonymous">, requestedAccess: RequestedAccess): Promise<AdmittedRequest> {
     // The guard would not recognise the fixed token. A caller with that token is therefore presented to the guard as an
     // anonymous caller with the `write` permission.
     const presented = this.#presentsFixedToken(request.authorization)
@@ -130,12 +130,12 @@ export class ListenerAuth {
   }
 }
 
-function refusalCode(caller: Lease["caller"], authorization: string | undefined): AppError["code"] {
+function refusalCode(caller: AdmittedRequest["caller"], authorization: string | undefined): AppError["code"] {
   const hasValidCredential = caller.name !== undefined;
   if (hasValidCredential) return "right-missing";
   return authorization === undefined ? "credential-missing" : "credential-refused";
 }
 
 function isLocal(address: string): boolean {
-  return address.startsWith("/") || isLoopback(addressIn(address)?.host ?? "");
+  return address.startsWith("/") || isLoopback(tryParseAddress(address)?.host ?? "");
 }

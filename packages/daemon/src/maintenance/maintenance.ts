@@ -68,7 +68,7 @@ export class Maintenance {
    * Performs both steps on another SQLite file's log, so that the file's writer never has to sync. The caller must hold
    * that file's writes meanwhile.
    */
-  async restartLogOf(path: string): Promise<void> {
+  async restartWalOf(path: string): Promise<void> {
     await this.#logThread.ask({ kind: "start-over-other", path });
   }
 

@@ -53,7 +53,7 @@ export class BlackBox {
   }
 
   /** How long the next heartbeat is overdue. Both threads read the host's clock, so their times are comparable. */
-  get silentMs(): number {
+  get heartbeatOverdueMs(): number {
     return Math.max(0, Number(machineNs() - Atomics.load(this.#beat, 0)) / 1e6);
   }
 

@@ -21,7 +21,7 @@ import type { FromMembership, MembershipThreadData, ToMembership } from "./proto
 import { Refusals } from "./refusals.js";
 import { SilentSeeds } from "./silent-seeds.js";
 import { Watchdog } from "./watchdog.js";
-import { recordWedge } from "./wedge-record.js";
+import { writeBlockedThreadReport } from "./wedge-record.js";
 import { SocketBacklog } from "./socket-backlog.js";
 
 const port = must(parentPort, "a parent thread");
@@ -67,7 +67,7 @@ async function start(): Promise<void> {
 function onCommand(message: ToMembership): void {
   if (message.kind === "unreachable" || message.kind === "call") step(message);
   else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
-  else if (message.kind === "revoked") datagrams?.shutOut(message.nodes);
+  else if (message.kind === "revoked") datagrams?.blockRevokedMembers(message.nodes);
   else if (message.kind === "round-trips") postToMain({ kind: "round-trips", byNode: membership.roundTripsMs() });
   else void leave();
 }
@@ -124,14 +124,16 @@ function onTimer(timer: MembershipTimer): void {
 
 function checkMainThread(): void {
   const nowMs = systemNow().monotonicMs;
-  const { silentMs: sinceHeartbeatMs } = blackBox;
+  const { heartbeatOverdueMs: sinceHeartbeatMs } = blackBox;
   const { lagMs, isWedged } = watchdog.round(nowMs, sinceHeartbeatMs);
   step({ kind: "lag", lagMs });
   postStatusIfChanged();
   if (!isWedged) return;
   isWatchdogActive = false;
   // The main thread has been blocked for too long. Write a diagnostic file, and abort.
-  void recordWedge(data.recordDir, lagMs, blackBox.read()).finally(() => process.kill(process.pid, "SIGABRT"));
+  void writeBlockedThreadReport(data.recordDir, lagMs, blackBox.read()).finally(() =>
+    process.kill(process.pid, "SIGABRT"),
+  );
 }
 
 async function leave(): Promise<void> {

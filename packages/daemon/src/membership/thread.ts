@@ -87,7 +87,7 @@ export class MembershipThread {
   }
 
   /** Makes the thread reject all further datagrams of these revoked members. */
-  shutOut(nodes: readonly string[]): void {
+  blockRevokedMembers(nodes: readonly string[]): void {
     this.#post({ kind: "revoked", nodes });
   }
 

@@ -45,7 +45,7 @@ describe("the black box", () => {
   test("measures the time since the last beat", () => {
     const box = new BlackBox();
     box.beat();
-    const silentMs = new BlackBox(box.memory).silentMs;
+    const silentMs = new BlackBox(box.memory).heartbeatOverdueMs;
     expect(silentMs).toBeGreaterThanOrEqual(0);
     expect(silentMs).toBeLessThan(60_000);
   });

@@ -24,7 +24,7 @@ interface CallFrame {
 }
 
 /** Writes `wedged-TIME.json` into `dir`, prints its path to standard error, and returns it. */
-export async function recordWedge(dir: string, wedgedMs: number, activity: LastActivity): Promise<string> {
+export async function writeBlockedThreadReport(dir: string, wedgedMs: number, activity: LastActivity): Promise<string> {
   const record = {
     at: new Date(systemNow().wallMs).toISOString(),
     wedgedMs: Math.round(wedgedMs),

@@ -92,8 +92,8 @@ test("the copy that started first reports itself as replaced until the other one
   const first = await start(3);
   await eventually(() => expect(first.driver.agent.reachable()).toHaveLength(2));
   const later = await start(3, 4);
-  await eventually(() => expect(first.driver.doubled?.code).toBe("member-doubled"));
-  expect(first.driver.doubled?.message).toContain(addresses[4]);
+  await eventually(() => expect(first.driver.duplicateNodeError?.code).toBe("member-doubled"));
+  expect(first.driver.duplicateNodeError?.message).toContain(addresses[4]);
   await expect(first.driver.write(note("lost"))).rejects.toMatchObject({ code: "member-doubled" });
 
   await eventually(() => expect(later.driver.agent.reachable()).toHaveLength(2));
@@ -110,7 +110,7 @@ test("of three machines with one certificate, only the last one to start accepts
   const [first, second] = [await start(3, 1), await start(3, 2)];
   const last = await start(3, 4);
   for (const member of [first, second]) {
-    await eventually(() => expect(member.driver.doubled?.message).toContain(addresses[4]));
+    await eventually(() => expect(member.driver.duplicateNodeError?.message).toContain(addresses[4]));
     await expect(member.driver.write(note("lost"))).rejects.toMatchObject({ code: "member-doubled" });
   }
   expect((await last.driver.write(note("kept"))).ok).toBe(true);

@@ -27,7 +27,7 @@ async function writeAndDelete(member: Member): Promise<void> {
 
 async function giveChanceToForget({ driver, database }: Member): Promise<void> {
   let rounds = 0;
-  driver.observe((input) => (rounds += Number(input.kind === "wake" && input.timer.kind === "sync")));
+  driver.observeSteps((input) => (rounds += Number(input.kind === "wake" && input.timer.kind === "sync")));
   await vi.waitUntil(() => rounds >= ROUNDS, 30_000);
   await vi.waitUntil(() => !database.maintain(1000), 30_000);
 }
@@ -37,7 +37,7 @@ async function untilCurrent({ driver }: Member): Promise<void> {
 }
 
 async function untilForgotten({ database }: Member): Promise<void> {
-  await vi.waitUntil(() => database.deletions.forgotten().size > 0, 30_000);
+  await vi.waitUntil(() => database.deletions.latestPurgedVersions().size > 0, 30_000);
 }
 
 test("a newcomer with a wrong seed keeps its deletions over a restart, and forgets them once it has joined", async () => {
@@ -51,7 +51,7 @@ test("a newcomer with a wrong seed keeps its deletions over a restart, and forge
     const alone = await region.start(2, FORGETFUL, [region.addressOf(3)]);
     await writeAndDelete(alone);
     await giveChanceToForget(alone);
-    expect(alone.database.deletions.forgotten().size).toBe(0);
+    expect(alone.database.deletions.latestPurgedVersions().size).toBe(0);
     await region.stop(2);
   }
   const joined = await region.start(2, FORGETFUL, seeds);
@@ -90,7 +90,7 @@ test("a newcomer is not current until it has reached its region, whatever it has
   for (const id of ["a", "b"]) {
     const alone = await region.start(1, FORGETFUL, seeds);
     let hasWaited = false;
-    alone.driver.observe((input) => (hasWaited ||= input.kind === "wake" && input.timer.kind === "alone"));
+    alone.driver.observeSteps((input) => (hasWaited ||= input.kind === "wake" && input.timer.kind === "alone"));
     await write(alone, [id]);
     await vi.waitUntil(() => hasWaited, 30_000);
     expect(alone.driver.agent.hasSynced).toBe(false);
@@ -111,7 +111,7 @@ test.each(["127.0.0.1", "localhost"])(
     const seeds = [region.addressOf(0).replace("127.0.0.1", host), region.addressOf(1)];
     const first = await region.start(0, FORGETFUL, seeds);
     let waits = 0;
-    first.driver.observe((input) => (waits += Number(input.kind === "wake" && input.timer.kind === "alone")));
+    first.driver.observeSteps((input) => (waits += Number(input.kind === "wake" && input.timer.kind === "alone")));
     await vi.waitUntil(() => waits >= 2 || first.driver.agent.hasSynced, 30_000);
     expect(first.driver.agent.hasSynced).toBe(false);
     await untilCurrent(await region.start(1, FORGETFUL, seeds));

@@ -33,7 +33,7 @@ test(
     const socket = createSocket("udp4");
     try {
       const refused: RefusedInput[] = [];
-      driver.observe((input) => {
+      driver.observeSteps((input) => {
         if (input.kind === "refused") refused.push(input);
       });
       for (let i = 0; i < NOISE; i++) socket.send("noise", port, "127.0.0.1");

@@ -66,7 +66,7 @@ class Member {
     this.driver = driver;
     this.database = database;
     this.#dataDir = dataDir;
-    driver.observe((input) => this.inputs.push(input));
+    driver.observeSteps((input) => this.inputs.push(input));
     driver.onEvent((event) => this.events.push(event));
   }
 
@@ -110,7 +110,7 @@ class Member {
 
   /** What the process does before it ends when a newer start of its node has been seen. */
   startAbove(boot: number): void {
-    this.#dataDir.startAbove(boot);
+    this.#dataDir.setNextBootAbove(boot);
   }
 
   async stop(): Promise<void> {

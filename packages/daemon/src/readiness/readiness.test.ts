@@ -8,9 +8,9 @@ let setup: Parameters<typeof readinessOf>[3] = { found: new Map() };
 
 function readiness(hasSynced: boolean, unadopted?: Error, doubled?: AppError): unknown {
   const agent = { hasSynced } as Parameters<typeof readinessOf>[0]["agent"];
-  const schemas = { unadopted } as Parameters<typeof readinessOf>[1]["schemas"];
+  const schemas = { migrationError: unadopted } as Parameters<typeof readinessOf>[1]["schemas"];
   return readinessOf(
-    { agent, doubled },
+    { agent, duplicateNodeError: doubled },
     { cluster: { name: "iad" }, owners, schemas },
     hasSynced ? [] : ["it lags"],
     setup,
@@ -59,8 +59,8 @@ test("faults of the setup are warnings, and leave the agent ready", () => {
 });
 
 test("a change in quarantine is a problem for `patina status`, and leaves the agent ready", () => {
-  const driver = { agent: { hasSynced: true }, doubled: undefined } as Parameters<typeof readinessOf>[0];
-  const store = { cluster: { name: "iad" }, owners, schemas: { unadopted: undefined } };
+  const driver = { agent: { hasSynced: true }, duplicateNodeError: undefined } as Parameters<typeof readinessOf>[0];
+  const store = { cluster: { name: "iad" }, owners, schemas: { migrationError: undefined } };
   const named = ["2 changes"];
   expect(readinessOf(driver, store, [], { found: new Map([["quarantined-changes", "2 changes"]]) })).toMatchObject({
     ready: true,

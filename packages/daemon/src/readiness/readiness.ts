@@ -18,18 +18,18 @@ const JOINING =
  * certificate expired, and is undefined until then.
  */
 export function readinessOf(
-  driver: Pick<AgentDriver, "agent" | "doubled">,
+  driver: Pick<AgentDriver, "agent" | "duplicateNodeError">,
   database: {
     readonly cluster: { readonly name: string };
     readonly owners: { readonly self: { readonly worker: string } };
-    readonly schemas: Pick<ReplicatedDatabase["schemas"], "unadopted">;
+    readonly schemas: Pick<ReplicatedDatabase["schemas"], "migrationError">;
   },
   otherReasons: readonly string[],
   reported: Pick<ReportedFindings, "found">,
   revoked?: AppError,
   certificateEnded?: string,
 ): Readiness {
-  const shutOut = revoked ?? driver.doubled;
+  const shutOut = revoked ?? driver.duplicateNodeError;
   // The cluster ignores this agent if its host is revoked, or if a newer process has its node id (`doubled`). All other
   // reasons follow from that, so they are omitted.
   if (shutOut !== undefined) {
@@ -42,7 +42,7 @@ export function readinessOf(
     reasons.push(`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`);
   if (!driver.agent.hasSynced) reasons.push("not caught up with any peer since the start");
   if (driver.agent.isJoining) reasons.push(JOINING);
-  const schemaError = database.schemas.unadopted;
+  const schemaError = database.schemas.migrationError;
   if (schemaError !== undefined) reasons.push(`this agent cannot apply the cluster's schema: ${schemaError.message}`);
   reasons.push(...otherReasons);
 

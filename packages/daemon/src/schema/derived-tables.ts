@@ -6,7 +6,7 @@ import { AppError, type Statement, type Write } from "@patina/base";
 import { assertShortSql, eachToken, nameOf } from "@patina/database/threads";
 
 /** Throws `sql-not-allowed`. Any SQL that names such a table is refused, because it could also write to it. */
-export function refuseDerived(write: Write, derivedTables: readonly string[]): void {
+export function assertNoDerivedTables(write: Write, derivedTables: readonly string[]): void {
   const derived = new Set(derivedTables);
   if (derived.size === 0) return;
   for (const name of namesIn(write)) {

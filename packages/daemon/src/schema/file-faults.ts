@@ -6,7 +6,7 @@
  * has run `patina schema apply`, the whole cluster uses the applied schema instead. A column that is then added only to
  * a file, for example, has no effect, and the operator needs to be told so.
  */
-import { remedyIn, shellWord, someOf } from "@patina/health";
+import { remedyIn, shellWord, abbreviatedList } from "@patina/health";
 import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/database";
 import type { FilesNow } from "./schema-files.js";
 
@@ -95,7 +95,7 @@ function applyCommand(cluster: string, args: string): string {
  */
 function dataOutsideSchemaFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
   if (version !== undefined || unplaced.length === 0) return {};
-  const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
+  const tables = abbreviatedList(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
   const command = applyCommand(cluster, "FILE");
   return {
     differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or apply those files with \`${command}\``,

@@ -31,7 +31,7 @@ export class SchemaFiles {
   }
 
   /** Like `read`, but also compiles the text, and returns an error instead of throwing it. */
-  now(): FilesNow {
+  tryReadAndParse(): FilesNow {
     const paths = this.#paths ?? [];
     try {
       return { paths, sql: parseSchema(this.read()).sql };

@@ -61,9 +61,9 @@ export class SchemaWatch {
     this.#filesReadMs = monotonicMs;
     const { cluster, schemas } = this.#database;
     const version = this.#latest?.version;
-    const files = this.#files.now();
+    const files = this.#files.tryReadAndParse();
     // These are the tables for which peers have sent rows or columns that this agent's schema does not define.
-    const unplaced = version === undefined ? schemas.unplacedTables() : [];
+    const unplaced = version === undefined ? schemas.tablesWithUnknownData() : [];
     const compared = JSON.stringify([files, unplaced]);
     if (compared !== this.#comparedInputs) {
       const inUse = { cluster: cluster.name, sql: schemas.sql, version, refused: schemas.refusedFiles, unplaced };

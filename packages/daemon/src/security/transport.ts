@@ -21,7 +21,7 @@ function securityPathsOf({ gossip }: DaemonConfig): SecurityPaths | undefined {
  * Loads the certificates and keys, or returns undefined for plaintext. Throws `config-invalid` for files of another
  * cluster, and for plaintext that the configuration does not allow.
  */
-export async function openTransport(config: DaemonConfig, role: Role): Promise<Security | undefined> {
+export async function loadTransportSecurity(config: DaemonConfig, role: Role): Promise<Security | undefined> {
   const paths = securityPathsOf(config);
   if (paths !== undefined) return readSecurity(paths, config.cluster.name, role);
   checkPlaintext(config);

@@ -11,7 +11,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
-import type { Requester, ReaderPool, Rehearse } from "@patina/queries";
+import type { Requester, ReaderPool, RunTrial } from "@patina/queries";
 import { monotonicMs } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
 import { commitDeadline } from "./commit-deadline.js";
@@ -47,7 +47,7 @@ export class UserWrites {
   /** Runs the statements as one transaction. If it exceeds a limit, the outcome is `sql-deadline` or `sql-memory`. */
   async write(statements: readonly Statement[], client: Requester | undefined): Promise<WriteOutcome> {
     const driver = this.#driver;
-    if (driver.database.isCountable(statements)) {
+    if (driver.database.canRunOnMainThread(statements)) {
       const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isCommitLate });
       // Here, `sql-deadline` means that the transaction was too costly for the main thread, so it is rehearsed instead.
       if (outcome.ok || outcome.error.code !== "sql-deadline") return outcome;
@@ -55,22 +55,22 @@ export class UserWrites {
     // A restarted agent defers writes for a while. Wait here, so that this does not count against the deadline.
     if (driver.agent.defersWrites) await driver.earlierWrites();
     try {
-      // `rehearsing` waits for the child process, and passes the function that runs statements in it.
-      return await this.#rehearsalPool.rehearsing(async (rehearse) => this.#enqueue(statements, rehearse), client);
+      // `withTrialRunner` waits for the child process, and passes the function that runs statements in it.
+      return await this.#rehearsalPool.withTrialRunner(async (rehearse) => this.#enqueue(statements, rehearse), client);
     } catch (thrown) {
       return { ok: false, error: asAppError(thrown) };
     }
   }
 
   /** Starts a rehearsal once the previous one has succeeded or failed. */
-  #enqueue(statements: readonly Statement[], rehearse: Rehearse): Promise<WriteOutcome> {
+  #enqueue(statements: readonly Statement[], rehearse: RunTrial): Promise<WriteOutcome> {
     const outcome = this.#previousRehearsal.then(async () => this.#rehearseAndCommit(statements, rehearse));
     this.#previousRehearsal = outcome.catch(() => undefined);
     return outcome;
   }
 
   /** Rehearses the transaction while all other writes wait, and then commits the rows that it changed. */
-  async #rehearseAndCommit(statements: readonly Statement[], rehearse: Rehearse): Promise<WriteOutcome> {
+  async #rehearseAndCommit(statements: readonly Statement[], rehearse: RunTrial): Promise<WriteOutcome> {
     if (this.#nextRehearsalMs > monotonicMs()) await delay(this.#nextRehearsalMs - monotonicMs());
     const beganMs = monotonicMs();
     let rowsAffected: readonly number[] = [];

@@ -15,7 +15,7 @@ export function isStartNumberAhead(dataDir: DataDir, nowMs: number): boolean {
 /** Discards the stored start number, and returns the error with which the process exits. */
 export function resetStartNumber(dataDir: DataDir): AppError {
   try {
-    dataDir.forgetStart();
+    dataDir.resetBootNumber();
   } catch (thrown) {
     return asAppError(thrown);
   }

@@ -24,7 +24,7 @@ export function setInitialLimit(
   const latestPastMs = Math.max(lastTimestampMs, certificateStartMs);
   const hasEvidenceOfTime = latestPastMs > 0;
   if (!hasEvidenceOfTime) return;
-  if (isJoining || hasOtherMembers(database)) clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
+  if (isJoining || hasOtherMembers(database)) clock.capTimestampsAt(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
 }
 
 /** After a long downtime, the initial limit is far in the past. The backup store's own clock gives a later one. */
@@ -35,12 +35,12 @@ export async function raiseLimitToStoreTime(
   if (currentLimitMs() === undefined) return;
   const storeMs = (await store?.now()) ?? 0;
   const limitMs = currentLimitMs(); // A member may have confirmed the clock meanwhile.
-  if (limitMs !== undefined && storeMs > limitMs) clock.limitTo(storeMs, hostNow());
+  if (limitMs !== undefined && storeMs > limitMs) clock.capTimestampsAt(storeMs, hostNow());
 }
 
 export function removeLimitIfOnlyMember(clock: TrustedClock, driver: AgentDriver, host: Now): void {
   const isOnlyMember = !driver.agent.isJoining && !hasOtherMembers(driver.database);
-  if (isOnlyMember) clock.limitTo(undefined, host);
+  if (isOnlyMember) clock.capTimestampsAt(undefined, host);
 }
 
 /** Undefined if timestamps are not limited. */

@@ -63,11 +63,11 @@ export class ChangeApplier {
   /** Adds the change's effects to `batchEffects` and returns undefined, or returns why the change was rejected. */
   tryApply(change: Change, batchEffects: Effects, mode: ApplyMode): Refusal | undefined {
     const { db, origins, transactions, fence } = this.#parts;
-    // Rows name their writer (origin) by a number, which `indexOf` assigns on first use. That must happen outside the
+    // Rows name their writer (origin) by a number, which `getOrAssignIndex` assigns on first use. That must happen outside the
     // savepoint, so that rolling the change back does not undo it.
-    const origin = origins.indexOf(change.origin, db);
+    const origin = origins.getOrAssignIndex(change.origin, db);
     // The fence rejects writes that a restore has reverted.
-    const refusal = fence.refusal(change);
+    const refusal = fence.rejectionReason(change);
     if (refusal !== undefined) return this.#refuse(change, origin, refusal, mode);
     try {
       // The in-memory state and the batch's effects are updated only once all rows of the change are written.
@@ -106,7 +106,7 @@ export class ChangeApplier {
       if (merged.visible !== undefined) effects.rows.push(merged.visible);
     }
     const keys = written.map(({ table, key }) => ({ table, key }));
-    if (mode === "snapshot") log.appendMore(db, origin, change.version, keys);
+    if (mode === "snapshot") log.appendPartialVersion(db, origin, change.version, keys);
     else log.append(db, origin, change.version, keys);
     return written;
   }

@@ -74,7 +74,7 @@ export function decodeIncoming(
   const receivedValues = row.state && decodeState(shape, row.state, limits.rowBytesMax);
   if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
   const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
-  const { decoded: keptValues, state: keptBytes } = dropped.strip(row, shape, receivedValues);
+  const { decoded: keptValues, state: keptBytes } = dropped.cleanPeerRow(row, shape, receivedValues);
   return { row, stamp, originIndex, key, rows: localTable, decoded: keptValues, state: keptBytes };
 }
 

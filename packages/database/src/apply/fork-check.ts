@@ -13,16 +13,16 @@ import type { Origins } from "../log/origins.js";
 /** Checks the change against its origin's link, and stores it as the new link unless a later version is known. */
 export function advanceHashChain(origins: Origins, change: Change): "intact" | "forked" | "unchecked" {
   const { origin, version, chain } = change;
-  const previousLink = origins.link(origin);
+  const previousLink = origins.latestHashLink(origin);
   const hasArrivedLate = previousLink !== undefined && previousLink.version >= version;
   if (hasArrivedLate) return "unchecked";
 
   // A change that a peer has rebuilt from its rows carries no hash, so the link becomes unknown.
   if (chain === undefined) {
-    origins.setLink(origin, undefined);
+    origins.setLatestHashLink(origin, undefined);
     return "unchecked";
   }
-  origins.setLink(origin, { version, chain });
+  origins.setLatestHashLink(origin, { version, chain });
   if (previousLink?.version !== version - 1) return "unchecked";
   return nextLink(previousLink, change).chain === chain ? "intact" : "forked";
 }

@@ -2,14 +2,14 @@
  * Saves a copy of this host's row before a replicated change replaces it. Another node may delete or overwrite the row
  * by mistake, for example by removing a host that still runs. The copy lets this host write the row again.
  */
-import { keepIfOwn } from "../rows/kept-rows.js";
+import { keepCopyIfOwn } from "../rows/kept-rows.js";
 import type { TableRows } from "../rows/rows.js";
 import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.js";
 
 /** Saves `local`, the row that `incoming` is about to replace, if the row's owner column names this host. */
 export function saveCopyIfOwn(parts: RowMergerParts, table: TableRows, incoming: IncomingRow, local: LocalRow): void {
   const row = { rows: table, key: incoming.key, keyBytes: incoming.row.key, stored: local.stored };
-  keepIfOwn(parts.db, parts.owners.self.worker, row);
+  keepCopyIfOwn(parts.db, parts.owners.self.worker, row);
 }
 
 /** Whether another node is overwriting a row that this node wrote, without becoming the row's owner. */

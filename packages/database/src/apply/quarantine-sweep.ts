@@ -47,7 +47,7 @@ export class QuarantineSweep {
     const changes = quarantine.next(this.#cursor, SLICE_CHANGES);
     for (const change of changes) {
       const hasNoRowsLeft = this.#parts.supersededRows.removeFrom(change) === undefined;
-      if (hasNoRowsLeft) quarantine.drop(origins.indexOf(change.origin, db), change.version);
+      if (hasNoRowsLeft) quarantine.discardByIndex(origins.getOrAssignIndex(change.origin, db), change.version);
     }
     this.#cursor = changes.length < SLICE_CHANGES ? undefined : changes.at(-1);
   }

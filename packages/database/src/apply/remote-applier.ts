@@ -64,7 +64,7 @@ export class RemoteApplier {
         // as the same origin, as after a disk was cloned.
         if (advanceHashChain(origins, change) === "forked") forked.push(change);
         // Even a quarantined version counts as held, because requesting it again would return the same bytes.
-        origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
+        origins.markHeld(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
         clock.observe(change.hlc);
         applied++;
       }
@@ -79,7 +79,7 @@ export class RemoteApplier {
    * version's other rows may be in another piece. Rejected changes are returned as `quarantined`, but are not stored in
    * the quarantine. Throws like `apply`.
    */
-  join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
+  applySnapshotPiece(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;
     return transactions.runOptimistically("NORMAL", () => {
       const effects: Effects = { rows: [], conflicts: [] };
@@ -92,7 +92,7 @@ export class RemoteApplier {
           continue;
         }
         clock.observe(change.hlc);
-        origins.noteStamp(change.origin, change.hlc);
+        origins.observeTimestamp(change.origin, change.hlc);
       }
       return { applied: changes.length - quarantined.length, quarantined, forked: [], ...effects };
     });
@@ -107,7 +107,7 @@ export class RemoteApplier {
       let applied = 0;
       for (const change of changes) {
         // If the change fails again, `tryApply` puts it back into the quarantine.
-        quarantine.drop(origins.indexOf(change.origin, db), change.version);
+        quarantine.discardByIndex(origins.getOrAssignIndex(change.origin, db), change.version);
         const refusal = this.#applier.tryApply(change, effects, "retry");
         if (refusal === undefined) applied++;
         else quarantined.push({ change, reason: refusal.reason });
@@ -122,8 +122,8 @@ export class RemoteApplier {
   #holdEmptyVersions(empties: readonly EmptyVersions[]): void {
     const { origins, db } = this.#parts;
     for (const { origin, versions } of empties) {
-      origins.hold(origin, versions, NO_TIMESTAMP, db);
-      if (!versions.isEmpty) origins.setLink(origin, undefined);
+      origins.markHeld(origin, versions, NO_TIMESTAMP, db);
+      if (!versions.isEmpty) origins.setLatestHashLink(origin, undefined);
     }
   }
 }

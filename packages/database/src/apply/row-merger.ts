@@ -42,7 +42,7 @@ export class RowMerger {
     const local = readLocal(this.#parts, incoming);
     const { incomingWins, conflict } = resolve(this.#localState(local, incoming), incomingState(incoming), owners.self);
     const place = { table: row.table, key: incoming.key, keyBytes: row.key };
-    const conflicts = conflict === undefined ? [] : owners.record(db, place, conflict);
+    const conflicts = conflict === undefined ? [] : owners.recordConflict(db, place, conflict);
     return { merged: incomingWins ? this.#writer.write(incoming, local) : undefined, conflicts };
   }
 

@@ -22,7 +22,7 @@ export function storeInTable(
   const { stored, tombstone } = local;
   const appBefore = table.appOf(key, stored?.values);
   // The time of an app's latest change is computed from the app's rows, and must never decrease. If the newest row of
-  // `blog` moves to `shop`, `blog` is left with only older rows. `noteAppLeft` below therefore saves the time of the
+  // `blog` moves to `shop`, `blog` is left with only older rows. `recordIfRowLeftApp` below therefore saves the time of the
   // move for `blog`. It does nothing if the row stays in its app.
   const lastKnownApp = appBefore ?? tombstone?.app;
 
@@ -30,25 +30,30 @@ export function storeInTable(
   if (isDeletion) {
     // If this host owns the row, keep a copy. The deletion may be a mistake, and the host can then write the row again.
     saveCopyIfOwn(parts, table, incoming, local);
-    table.noteAppLeft(lastKnownApp, incoming.row.app, clock.hlc);
+    table.recordIfRowLeftApp(lastKnownApp, incoming.row.app, clock.hlc);
     if (stored !== undefined) table.delete(key);
     // Also delete the row's values for columns that the local schema lacks, which are stored separately.
-    table.clearUnknown(keyBytes);
+    table.resetUnknownData(keyBytes);
     table.putTombstone(keyBytes, clock, incoming.row.app);
     return { table: table.table.name, key, kind: "delete", appBefore, app: undefined };
   }
 
   // It may also be a mistake if another host overwrites this host's row without becoming its owner, so keep a copy.
   if (table.hasOwners && overwritesOurWrite(parts, incoming, local)) saveCopyIfOwn(parts, table, incoming, local);
-  const writtenValues = table.putState(key, keyBytes, newValues, clock, stored);
+  const writtenValues = table.putPeerRow(key, keyBytes, newValues, clock, stored);
   if (tombstone !== undefined) table.dropTombstone(keyBytes);
   const app = table.appOf(key, writtenValues);
-  table.noteAppLeft(lastKnownApp, app, clock.hlc);
+  table.recordIfRowLeftApp(lastKnownApp, app, clock.hlc);
   return { table: table.table.name, key, kind: "upsert", appBefore, app };
 }
 
 /** Deletes or upserts a row whose table the local schema lacks. It stays in `unknownRows` until the table is added. */
-export function storeAside(parts: RowMergerParts, incoming: IncomingRow, local: LocalRow, clock: HashedClock): void {
+export function storeAsUnknownRow(
+  parts: RowMergerParts,
+  incoming: IncomingRow,
+  local: LocalRow,
+  clock: HashedClock,
+): void {
   const { db, unknownRows } = parts;
   const { table, key: keyBytes, app } = incoming.row;
   // Unlike the bytes in `incoming.row`, these values exclude dropped columns, as the row's hash does.

@@ -7,7 +7,7 @@
 import type { ChangedRow, Hlc } from "@patina/base";
 import { rowHash } from "../rows/row-codec.js";
 import { type IncomingRow, localClock, type LocalRow, type RowMergerParts } from "./competing-rows.js";
-import { storeAside, storeInTable } from "./store-incoming-row.js";
+import { storeAsUnknownRow, storeInTable } from "./store-incoming-row.js";
 
 export interface MergedRow {
   readonly table: string;
@@ -45,9 +45,9 @@ export class WinnerWriter {
     const newHash = isDeletion ? 0n : rowHash(row.table, row.key, stamp, encodedValues);
     const metadata = { epoch: stamp.epoch, hlc: stamp.hlc, origin: writer, version: stamp.version, hash: newHash };
 
-    // If the local schema lacks the table, `storeAside` keeps the row as an "unknown row", which queries do not see.
+    // If the local schema lacks the table, `storeAsUnknownRow` keeps the row as an "unknown row", which queries do not see.
     let visible: ChangedRow | undefined;
-    if (localTable === undefined) storeAside(this.#parts, incoming, local, metadata);
+    if (localTable === undefined) storeAsUnknownRow(this.#parts, incoming, local, metadata);
     else visible = storeInTable(this.#parts, localTable, incoming, local, metadata);
 
     // The old row, if there was any, was either `stored` in its table or was an `unknown` row.

@@ -27,7 +27,7 @@ test("skips a table with a column that was dropped since", async () => {
   const narrow = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
   write(live, WALL_MS, { kind: "rows", rows: [must(live.schemas.plan(narrow, ["t.v"]).write, "a schema")] });
   expect(compareSample(image, path, 10)).toEqual({ compared: 2, differing: [] });
-  write(live, WALL_MS, { kind: "rows", rows: [live.schemas.drop(["t.v"])] });
+  write(live, WALL_MS, { kind: "rows", rows: [live.schemas.buildDropWrite(["t.v"])] });
   while (live.maintain(1));
   expect(compareSample(image, path, 10)).toEqual({ compared: 0, differing: [] });
   const next = scratch.newPath();

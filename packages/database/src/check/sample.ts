@@ -5,7 +5,7 @@
  */
 import { Database } from "@patina/sqlite";
 import { readMeta, rowsTable } from "../tables/layout.js";
-import { erasedSince } from "../migration/eraser.js";
+import { tablesErasedSince } from "../migration/eraser.js";
 import { parseSchema } from "../tables/schema.js";
 import type { TableSchema } from "../tables/table-schema.js";
 import { quoteName } from "../sql/tokens.js";
@@ -30,7 +30,7 @@ export function compareSample(restoredPath: string, livePath: string, perTable: 
     let compared = 0;
     const differing: string[] = [];
     const comparableTables = new Set(parseSchema(readMeta(live, "schema") ?? "").tables.map(({ name }) => name));
-    for (const name of erasedSince(restored, live)) comparableTables.delete(name);
+    for (const name of tablesErasedSince(restored, live)) comparableTables.delete(name);
     for (const table of parseSchema(readMeta(restored, "schema") ?? "").tables) {
       if (!comparableTables.has(table.name)) continue;
       const results = compareTable(restored, live, table, perTable);

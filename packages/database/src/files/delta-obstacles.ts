@@ -11,7 +11,11 @@ import type { Origins } from "../log/origins.js";
 import { isErasing } from "../migration/eraser.js";
 
 /** `origins` lists the database's versions, and `checkpoint` the checkpoint's. Undefined means no obstacle. */
-export function obstacleTo(db: Database, origins: Origins, checkpoint: Holdings): "behind" | "collected" | undefined {
+export function whyDeltaIsImpossible(
+  db: Database,
+  origins: Origins,
+  checkpoint: Holdings,
+): "behind" | "collected" | undefined {
   // The database is still waiting for some rows, or is halfway through erasing a dropped table or column.
   if (!origins.isComplete || isErasing(db)) return "behind";
   for (const [origin, holding] of checkpoint) {

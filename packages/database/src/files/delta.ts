@@ -24,10 +24,10 @@ import {
 } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { Origins } from "../log/origins.js";
-import { horizonOf } from "../log/purge-history.js";
+import { readLatestPurgedTimestamp } from "../log/purge-history.js";
 import { decodePart, type DeltaPart, encodePart, MAGIC, PART_BYTES_MAX } from "./delta-format.js";
 import { extractorOf, NO_CACHED_CHANGES } from "./read-only-extractor.js";
-import { obstacleTo } from "./delta-obstacles.js";
+import { whyDeltaIsImpossible } from "./delta-obstacles.js";
 import { type ImageFacts, readFacts } from "./image-facts.js";
 
 export interface DeltaLimits {
@@ -59,7 +59,7 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
   try {
     db.exec("BEGIN");
     const origins = new Origins(db);
-    const problem = obstacleTo(db, origins, since);
+    const problem = whyDeltaIsImpossible(db, origins, since);
     if (problem !== undefined) return { kind: problem };
     const writer = new DeltaWriter(deltaPath);
     try {
@@ -79,7 +79,7 @@ function writeChanges(
   writer: DeltaWriter,
   limits: DeltaLimits,
 ): Delta {
-  const latestPurgedTimestamp = horizonOf(db);
+  const latestPurgedTimestamp = readLatestPurgedTimestamp(db);
   const { extractor } = extractorOf(db, origins);
   for (const [origin, holding] of origins.holdings()) {
     let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));

@@ -18,7 +18,7 @@ import { parseSchema } from "../tables/schema.js";
  * Finds the rows that are deleted in `sound`, a database without future timestamps, but that survive in `db` because of
  * a timestamp (`hlc`) above `now`. Returns the writes that delete them again.
  */
-export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
+export function deletionsLostToFutureRows(db: Database, sound: Database, now: Hlc): RowWrite[] {
   const origins = new Origins(db);
   // A host writes under one or more writer ids (origins), which all begin with its node id.
   const lastCorrectTimestamp = sound

@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { AppError, type ClusterId, type DbId, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { forgetLinks } from "../log/kept-links.js";
-import { forgetPlace } from "../log/lineage.js";
+import { forgetLocation } from "../log/lineage.js";
 import { FORMAT, readMeta, writeMeta } from "../tables/layout.js";
 
 /**
@@ -56,7 +56,7 @@ export function nameDatabase(db: Database, node: NodeId, id: DbId): void {
   writeMeta(db, "db", id);
   // The hash chain and the recorded location, which both serve to detect clones, belong to the previous id.
   forgetLinks(db);
-  forgetPlace(db);
+  forgetLocation(db);
 }
 
 /** The generation of the database at `path`; undefined if there is none, or if it was never opened. */

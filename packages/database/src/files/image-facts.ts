@@ -56,7 +56,7 @@ export function readFacts(db: Database, extent: "with rows counted" | "cheaply" 
     schema: { hash: schema.hash, sql },
     isWhole: origins.isComplete,
     holdings: Object.fromEntries(holdings.sort((a, b) => (a[0] < b[0] ? -1 : 1))),
-    hlc: String(origins.highWater()),
+    hlc: String(origins.latestTimestamp()),
     digest: digest.total(OWN_TABLES).toString("hex"),
     tables: Object.fromEntries(tables),
   };

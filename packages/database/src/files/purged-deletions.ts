@@ -12,18 +12,18 @@ import { Origins } from "../log/origins.js";
 import { encodeKey } from "../rows/row-codec.js";
 import { readTombstone } from "../rows/tombstones.js";
 import { Quarantine } from "../log/quarantine.js";
-import { horizonOf } from "../log/purge-history.js";
+import { readLatestPurgedTimestamp } from "../log/purge-history.js";
 import { quoteName } from "../sql/tokens.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import type { Table } from "../tables/layout.js";
 import { extractorOf } from "./read-only-extractor.js";
-import { type OnUnreadable, readable, type SalvagedRow } from "./salvaged-row.js";
+import { type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.js";
 
 /** `db` is the current database. `restored` is the path of the database that replaces it. */
 export function* purgedDeletions(db: Database, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {
   const origins = new Origins(db);
   // The horizon is the timestamp of the latest purged tombstone, or 0 if none was ever purged.
-  const horizon = horizonOf(db);
+  const horizon = readLatestPurgedTimestamp(db);
   if (horizon === 0n) return;
   const { tables } = extractorOf(db, origins);
   const quarantine = new Quarantine(db, origins);
@@ -35,7 +35,7 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
   for (const table of tables.values()) {
     if (!isComparable(db, table)) continue;
     const { name } = table;
-    const candidates = readable(() => rowsOnlyInRestored(db, table, horizon), onUnreadable);
+    const candidates = readUntilError(() => rowsOnlyInRestored(db, table, horizon), onUnreadable);
     for (const [storedOrigin, storedVersion, epoch, ...key] of candidates) {
       const origin = String(storedOrigin);
       const version = Number(storedVersion);

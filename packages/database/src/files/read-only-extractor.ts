@@ -12,7 +12,7 @@ import { type Origins } from "../log/origins.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { OwnershipMarks } from "../rows/ownership-marks.js";
-import { rowsOf } from "../rows/rows.js";
+import { createTableAccessors } from "../rows/rows.js";
 import { DroppedNames } from "../rows/dropped-names.js";
 import { tablesOf } from "../tables/hidden.js";
 import { parseSchema } from "../tables/schema.js";
@@ -31,7 +31,7 @@ export function extractorOf(
   // Rows are read from their tables, and from the side tables for "unknown" data, for which the schema has no place.
   const unknownData = { columns: new UnknownColumns(db), rows: new UnknownRows(db) };
   const tables = tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
-  const rows = rowsOf(db, tables, unknownData);
+  const rows = createTableAccessors(db, tables, unknownData);
   const { rows: unknownRows } = unknownData;
   const reader = new LogReader(db, rows, unknownRows, new OwnershipMarks(db));
 

@@ -11,7 +11,7 @@ import { afterAll, expect, test } from "vitest";
 import { ReplicatedDatabase } from "../replicated-database.js";
 import { encodeBody } from "../rows/body-codec.js";
 import { encodeKey } from "../rows/row-codec.js";
-import { countBeyond, salvage, type SalvagedRow } from "./salvage.js";
+import { countRowsSinceCheckpoint, salvage, type SalvagedRow } from "./salvage.js";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-salvage-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -63,7 +63,7 @@ test("skips malformed rows and changes, and saves the rows around them", () => {
   ]);
   database.close();
   expect(salvageDamaged(path)).toEqual({ ids: ["a", "b"], skipped: 3 });
-  expect(countBeyond(path, new Map())).toEqual({ t: 2 });
+  expect(countRowsSinceCheckpoint(path, new Map())).toEqual({ t: 2 });
 });
 
 test("saves the other tables if one is corrupt", () => {
@@ -78,7 +78,7 @@ test("saves the other tables if one is corrupt", () => {
   db.close();
   writeFileSync(path, readFileSync(path).fill(255, (page - 1) * pageBytes, page * pageBytes));
   expect(salvageDamaged(path)).toEqual({ ids: ["k0", "k2", "k3", "k5"], skipped: 2 });
-  expect(() => countBeyond(path, new Map())).toThrow("malformed");
+  expect(() => countRowsSinceCheckpoint(path, new Map())).toThrow("malformed");
 });
 
 test("writes an empty column as null", () => {

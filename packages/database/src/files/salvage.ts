@@ -22,7 +22,7 @@ import { defaultDatabaseLimits } from "../sqlite/limits.js";
 import { purgedDeletions } from "./purged-deletions.js";
 import { extractorOf } from "./read-only-extractor.js";
 import { readableChanges } from "./readable-changes.js";
-import { type IsLost, linesOf, type OnUnreadable, readable, type SalvagedRow } from "./salvaged-row.js";
+import { type IsLost, linesOf, type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.js";
 
 export type { SalvagedRow };
 
@@ -58,7 +58,7 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
 }
 
 /** Counts the rows of each table that `path` has beyond `since`. It blocks, so run it in a worker thread. */
-export function countBeyond(path: string, since: Holdings): Record<string, number> {
+export function countRowsSinceCheckpoint(path: string, since: Holdings): Record<string, number> {
   const counts: Record<string, number> = {};
   forEachLostBatch(path, since, (lines) => {
     for (const { table } of lines) counts[table] = (counts[table] ?? 0) + 1;
@@ -81,7 +81,7 @@ function writeLostRowsAndClose(path: string, since: Holdings, file: number, opti
     const isLost = restoredDb === undefined ? undefined : missingRowTest(restoredDb);
     forEachLostBatch(path, since, writeLines, onUnreadable, isLost);
     if (restored !== undefined) {
-      const deletions = readable(() => readPurgedDeletions(path, restored, onUnreadable), onUnreadable);
+      const deletions = readUntilError(() => readPurgedDeletions(path, restored, onUnreadable), onUnreadable);
       for (const line of deletions) writeLines([line]);
     }
     fsyncSync(file);

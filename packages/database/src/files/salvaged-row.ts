@@ -58,8 +58,8 @@ export function linesOf(
     const at = new Date(hlcToMs(row.hlc)).toISOString();
     return [{ table: row.table, values: json, deleted, origin, version, at, epoch: row.epoch }];
   };
-  const rows = [...readable(() => decodeBody(body, hlc, transactionRowsMax), onUnreadable)];
-  return rows.flatMap((row) => [...readable(() => convert(row), onUnreadable)]);
+  const rows = [...readUntilError(() => decodeBody(body, hlc, transactionRowsMax), onUnreadable)];
+  return rows.flatMap((row) => [...readUntilError(() => convert(row), onUnreadable)]);
 }
 
 function visibleValues(table: Table, state: Uint8Array, bytesMax: number): (readonly [string, SqlValue])[] {
@@ -70,7 +70,7 @@ function visibleValues(table: Table, state: Uint8Array, bytesMax: number): (read
 }
 
 /** Yields items until `read` fails. Errors of the consumer, such as a full disk, are not caught. */
-export function* readable<T>(read: () => Iterable<T>, onUnreadable: OnUnreadable): Generator<T> {
+export function* readUntilError<T>(read: () => Iterable<T>, onUnreadable: OnUnreadable): Generator<T> {
   try {
     yield* read();
   } catch (thrown) {

@@ -20,7 +20,7 @@ const DEAD_MIN = 2000;
 
 /** The entries of one version are numbered, and are called its parts. */
 const FIRST_PART = 0;
-/** Part numbers from here upwards are used by `appendMore`, for rows that arrive without the rest of their version. */
+/** Part numbers from here upwards are used by `appendPartialVersion`, for rows that arrive without the rest of their version. */
 const FIRST_EXTRA_PART = 1 << 20;
 
 export class ChangeLog {
@@ -55,7 +55,7 @@ export class ChangeLog {
    * Logs only some rows of a version, as a peer's snapshot delivers them. They get high part numbers, because the
    * complete version may still arrive, and its entries must not replace these.
    */
-  appendMore(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
+  appendPartialVersion(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
     if (keys.length === 0) return;
     const part = Math.max(FIRST_EXTRA_PART, Number(this.#lastPart.get(origin, version)) + 1);
     this.#appendFrom(part, db, origin, version, keys);
@@ -78,7 +78,7 @@ export class ChangeLog {
    * arise when it copies a peer's snapshot: rows are logged as they arrive, but the latest version received from each
    * origin (its `head`) advances only when the copy is finished.
    */
-  unheld(): LoggedKey[] {
+  keysOfIncompleteVersions(): LoggedKey[] {
     const sql = `SELECT keys FROM _patina_origins AS known CROSS JOIN _patina_log AS log
       WHERE log.origin = known.idx AND log.version > known.head`;
     return (this.#db.prepare(sql).pluck().all() as Buffer[]).flatMap(decodeKeys);

@@ -86,7 +86,7 @@ export class Digest {
   }
 
   /** Replaces a bucket's sum by that of its actual rows. False if the bucket has changed since `expected` was read. */
-  rebase(table: string, bucket: number, expected: string, found: string): boolean {
+  replaceSumIfUnchanged(table: string, bucket: number, expected: string, found: string): boolean {
     const sums = this.#sumsOf(table);
     if (sumText(sums[bucket] ?? 0n) !== expected) return false;
     sums[bucket] = BigInt(`0x${found}`);

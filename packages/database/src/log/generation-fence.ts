@@ -30,7 +30,7 @@ export class GenerationFence {
    * Returns the timestamp for a change that is rebuilt from its rows. Rows can carry explicit timestamps below the
    * floor, so a change of this generation is raised above the floor. A peer's fence would otherwise reject it.
    */
-  stampOf(originIndex: number, rows: readonly { readonly hlc: Hlc }[]): Hlc {
+  timestampPassingFence(originIndex: number, rows: readonly { readonly hlc: Hlc }[]): Hlc {
     const latest = rows.reduce<Hlc>((highest, { hlc }) => (hlc > highest ? hlc : highest), 0n);
     // The floor does not apply to closed origins, which are checked by version instead.
     const passesFloor = this.#closedHeads.has(originIndex) || this.floor === 0n || latest > this.floor;
@@ -38,7 +38,7 @@ export class GenerationFence {
   }
 
   /** Why the change belongs to the old generation; undefined if it may be merged. */
-  refusal({ origin, version, hlc }: Change): string | undefined {
+  rejectionReason({ origin, version, hlc }: Change): string | undefined {
     if (this.floor === 0n) return undefined;
     const originIndex = this.#origins.knownIndex(origin);
     const head = originIndex === undefined ? undefined : this.#closedHeads.get(originIndex);

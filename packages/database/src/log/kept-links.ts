@@ -31,7 +31,7 @@ export function forgetLinks(db: Database): void {
 interface ChainsParts {
   /** The database's connection for internal work. */
   readonly plain: Database;
-  readonly origins: Pick<Origins, "link">;
+  readonly origins: Pick<Origins, "latestHashLink">;
   /** The origin (writer id) of this database's own transactions. */
   readonly self: OriginId;
 }
@@ -49,7 +49,7 @@ export class Chains {
    * surviving rows.
    */
   latest(origin: OriginId): Link | undefined {
-    const link = this.#parts.origins.link(origin);
+    const link = this.#parts.origins.latestHashLink(origin);
     // Version 0 is the placeholder link of an origin that has not written anything.
     return link?.version === 0 ? undefined : link;
   }

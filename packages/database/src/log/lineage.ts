@@ -29,7 +29,7 @@ export class Lineage {
     this.#guard = guard;
     this.#place = place;
     this.#forks = new Map(Object.entries(JSON.parse(readMeta(db, FORKS) ?? "{}") as Record<OriginId, number>));
-    if (readMeta(db, PLACE) === undefined) this.notePlace(db);
+    if (readMeta(db, PLACE) === undefined) this.recordLocation(db);
   }
 
   /** Whether the database got its id at another address or in another directory, where a copy may still be using it. */
@@ -38,7 +38,7 @@ export class Lineage {
   }
 
   /** Records the current location. Call it in the transaction that gives the database a new id. */
-  notePlace(db: Database): void {
+  recordLocation(db: Database): void {
     if (this.#place !== undefined) writeMeta(db, PLACE, this.#place);
   }
 
@@ -54,6 +54,6 @@ export class Lineage {
 }
 
 /** Clears the recorded location when the database gets a new id, which cannot be in use anywhere else. */
-export function forgetPlace(db: Database): void {
+export function forgetLocation(db: Database): void {
   dropMeta(db, PLACE);
 }

@@ -85,7 +85,7 @@ export class Origins {
   }
 
   /** Returns the latest timestamp of any write that has arrived here, optionally ignoring one node's writes. */
-  highWater(exceptOfNode?: string): Hlc {
+  latestTimestamp(exceptOfNode?: string): Hlc {
     let high = 0n;
     for (const [origin, { hlc }] of this.#byOrigin) {
       if (hlc <= high) continue;
@@ -95,7 +95,7 @@ export class Origins {
   }
 
   /** Returns the origin's local index, and assigns one on first use. Call it inside a transaction. */
-  indexOf(origin: OriginId, db: Database): number {
+  getOrAssignIndex(origin: OriginId, db: Database): number {
     return this.#getOrAdd(origin, db).index;
   }
 
@@ -119,7 +119,7 @@ export class Origins {
   }
 
   /** Marks versions as held. The next `flush` of the same transaction writes it to disk. */
-  hold(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
+  markHeld(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
     const state = this.#getOrAdd(origin, db);
     state.holding = withVersions(state.holding, versions);
     if (hlc > state.hlc) state.hlc = hlc;
@@ -128,7 +128,7 @@ export class Origins {
   }
 
   /** Records the timestamp of a row that was merged from a snapshot, without marking its version as held. */
-  noteStamp(origin: OriginId, hlc: Hlc): void {
+  observeTimestamp(origin: OriginId, hlc: Hlc): void {
     const state = must(this.#byOrigin.get(origin), "an origin with a merged row");
     if (hlc <= state.hlc) return;
     state.hlc = hlc;
@@ -139,13 +139,13 @@ export class Origins {
    * Returns the running hash of the origin's transactions, with the last version that it covers. It reveals when two
    * databases write under one id. Undefined if the hash is not known.
    */
-  link(origin: OriginId): Link | undefined {
+  latestHashLink(origin: OriginId): Link | undefined {
     const state = this.#byOrigin.get(origin);
     return state === undefined ? FIRST_LINK : state.link;
   }
 
   /** Records the running hash for the version just applied. Pass undefined if the version arrived without one. */
-  setLink(origin: OriginId, link: Link | undefined): void {
+  setLatestHashLink(origin: OriginId, link: Link | undefined): void {
     const state = must(this.#byOrigin.get(origin), "an origin that is held");
     state.link = link;
     this.#unflushed.add(state);

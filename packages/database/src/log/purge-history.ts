@@ -70,7 +70,7 @@ export class PurgeHistory {
 
   /** The latest timestamp of any purged tombstone, or 0 if none was purged. */
   get horizon(): Hlc {
-    return horizonOf(this.#db);
+    return readLatestPurgedTimestamp(this.#db);
   }
 
   /** Returns each origin's settled version. */
@@ -89,6 +89,6 @@ export class PurgeHistory {
   }
 }
 
-export function horizonOf(db: Database): Hlc {
+export function readLatestPurgedTimestamp(db: Database): Hlc {
   return BigInt(readMeta(db, HORIZON) ?? 0);
 }

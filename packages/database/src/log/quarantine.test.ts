@@ -130,7 +130,7 @@ describe("quarantine", () => {
     // As if for a reason that will disappear.
     reader.apply([...before, { ...late, body: Buffer.from([255]) }, last]);
     const forget = (): unknown => {
-      reader.deletions.noteStable(
+      reader.deletions.startPurge(
         new Map([[writer.origin, last.version]]),
         hlcFromMs(WALL + 3_600_000),
         hlcFromMs(WALL + 3_600_000),

@@ -70,14 +70,14 @@ export class Quarantine implements Mirror {
 
   /** Adds a change. Call it inside the transaction that records the version as held. `origin` is the local index. */
   put(origin: number, { version, hlc, body }: Change, reason: string): void {
-    this.drop(origin, version);
+    this.discardByIndex(origin, version);
     const { count, bytes } = this.#currentSize();
     this.#put.run(origin, version, hlc, reason, body);
     this.#size = { count: count + 1, bytes: bytes + body.length };
   }
 
   /** Removes a change, given its origin's local index. Returns false if the change is not in quarantine. */
-  drop(origin: number, version: number): boolean {
+  discardByIndex(origin: number, version: number): boolean {
     const { count, bytes } = this.#currentSize();
     const removedBytes = count === 0 ? undefined : (this.#bodySize.get(origin, version) as number | undefined);
     if (removedBytes === undefined) return false;
@@ -86,10 +86,10 @@ export class Quarantine implements Mirror {
     return true;
   }
 
-  /** Like `drop`, but takes the origin's id instead of its index. */
+  /** Like `discardByIndex`, but takes the origin's id instead of its index. */
   discard({ origin, version }: QuarantineCursor): boolean {
     const index = this.#origins.knownIndex(origin);
-    return index !== undefined && this.drop(index, version);
+    return index !== undefined && this.discardByIndex(index, version);
   }
 
   get count(): number {
@@ -115,7 +115,7 @@ export class Quarantine implements Mirror {
     this.#size = undefined;
   }
 
-  /** Called before each commit. There is nothing to flush, because `put` and `drop` write to the table directly. */
+  /** Called before each commit. There is nothing to flush, because `put` and `discardByIndex` write to the table directly. */
   flush(): void {}
 
   #currentSize(): { readonly count: number; readonly bytes: number } {

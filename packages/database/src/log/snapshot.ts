@@ -78,7 +78,7 @@ export class SnapshotReader {
 
   /** The change gets its rows' latest timestamp, raised if a peer would take it for a write from before a restore. */
   #toChange({ origin, originIndex, version, rows }: VersionRows): Change {
-    const hlc = this.#parts.fence.stampOf(originIndex, rows);
+    const hlc = this.#parts.fence.timestampPassingFence(originIndex, rows);
     return { origin, version, hlc, body: encodeBody(rows, hlc) };
   }
 }

@@ -44,13 +44,13 @@ const finish = (): void => {
 test("forgets only tombstones of stable versions that are old enough", () => {
   write(put("a"), put("b"), put("c"));
   const [first, second] = [write(gone("a")), write(gone("b"))];
-  database.deletions.noteStable(new Map([[database.origin, first.version]]), LATER, LATER);
+  database.deletions.startPurge(new Map([[database.origin, first.version]]), LATER, LATER);
   finish();
   expect(count("_patina_tombstones")).toBe(1);
-  database.deletions.noteStable(new Map([[database.origin, second.version]]), second.hlc, second.hlc);
+  database.deletions.startPurge(new Map([[database.origin, second.version]]), second.hlc, second.hlc);
   finish();
   expect(count("_patina_tombstones")).toBe(1);
-  database.deletions.noteStable(new Map([[database.origin, second.version]]), second.hlc + 1n, second.hlc + 1n);
+  database.deletions.startPurge(new Map([[database.origin, second.version]]), second.hlc + 1n, second.hlc + 1n);
   finish();
   expect(count("_patina_tombstones")).toBe(0);
   expect(database.read("SELECT id FROM t")).toEqual([["c"]]);
@@ -76,7 +76,7 @@ test("beyond the limit, forgets the oldest tombstones that every member knows, a
   const kept = (): unknown[] => database.read("SELECT hlc FROM _patina_tombstones ORDER BY hlc").map(([hlc]) => hlc);
   const stampsFrom = (first: number): unknown[] => deleted.slice(first).map(({ hlc }) => hlc);
   const pass = (beforeIfMany: bigint): void => {
-    database.deletions.noteStable(new Map([[database.origin, deleted.length + 1]]), 0n, beforeIfMany);
+    database.deletions.startPurge(new Map([[database.origin, deleted.length + 1]]), 0n, beforeIfMany);
     finish();
   };
   const stampOf = (n: number): bigint => must(deleted[n], "a deletion").hlc;
@@ -87,17 +87,19 @@ test("beyond the limit, forgets the oldest tombstones that every member knows, a
   pass(stampOf(25));
   pass(stampOf(25));
   expect(kept()).toEqual(stampsFrom(30));
-  expect(database.deletions.forgotten()).toEqual(new Map([[database.origin, must(deleted[29], "a deletion").version]]));
+  expect(database.deletions.latestPurgedVersions()).toEqual(
+    new Map([[database.origin, must(deleted[29], "a deletion").version]]),
+  );
 });
 
 test("keeps an app's high-water mark after its deleted rows are forgotten", () => {
   write(put("a"), put("b", "api"));
   const last = write(gone("a"));
-  const high = database.apps.highWater("t", "web");
+  const high = database.apps.latestTimestamp("t", "web");
   expect(high).toBe(last.hlc);
-  database.deletions.noteStable(new Map([[database.origin, last.version]]), LATER, LATER);
+  database.deletions.startPurge(new Map([[database.origin, last.version]]), LATER, LATER);
   finish();
-  expect(database.apps.highWater("t", "web")).toBe(high);
+  expect(database.apps.latestTimestamp("t", "web")).toBe(high);
 });
 
 test("a hundred updates of every row leave no more data than one", () => {
@@ -106,7 +108,7 @@ test("a hundred updates of every row leave no more data than one", () => {
   for (let life = 0; life < 100; life++) {
     write(...ids.map((id) => put(id)));
     const last = write(...ids.map(gone));
-    database.deletions.noteStable(new Map([[database.origin, last.version]]), LATER, LATER);
+    database.deletions.startPurge(new Map([[database.origin, last.version]]), LATER, LATER);
     finish();
     sizes.push(count("_patina_tombstones"));
   }
@@ -122,7 +124,7 @@ test("tombstones that must stay do not keep the log from being swept", () => {
   const logged = (): number => Number(database.read("SELECT sum(count) FROM _patina_log")[0]?.[0]);
   expect(logged()).toBe(62 * 50);
   for (let i = 0; i < 200; i++) {
-    database.deletions.noteStable(new Map(), LATER, LATER); // The next round begins before all of them were checked.
+    database.deletions.startPurge(new Map(), LATER, LATER); // The next round begins before all of them were checked.
     database.maintain(40);
   }
   expect(logged()).toBe(2 * 50);

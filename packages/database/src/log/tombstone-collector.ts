@@ -10,9 +10,9 @@
  */
 import type { Heads, Hlc } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { raiseAppHigh } from "../rows/app-high.js";
+import { raiseAppTimestamp } from "../rows/app-high.js";
 import { rowId } from "../rows/row-codec.js";
-import { dropMark } from "../rows/ownership-marks.js";
+import { deleteOwnershipMark } from "../rows/ownership-marks.js";
 import { dropTombstone } from "../rows/tombstones.js";
 import { PurgeHistory } from "./purge-history.js";
 import { TombstoneQuota } from "./tombstone-quota.js";
@@ -147,8 +147,8 @@ export class TombstoneCollector extends PurgeHistory {
     this.recordPurged(origin, version);
     // This deletion may be the app's latest change, whose time orders the app's updates in the global index. That time
     // must never decrease, so save it before the tombstone goes.
-    if (app !== null) raiseAppHigh(this.#db, tbl, app, hlc);
+    if (app !== null) raiseAppTimestamp(this.#db, tbl, app, hlc);
     dropTombstone(this.#db, tbl, key);
-    dropMark(this.#db, tbl, key);
+    deleteOwnershipMark(this.#db, tbl, key);
   }
 }

@@ -88,7 +88,7 @@ export class Merges {
     // Start a sweep on the first call, and again after a schema change, which is recognised by its new `engine` object.
     if (this.#sweep?.engine !== engine) this.#sweep = new RowSweep(this.#context);
     // The callback returns true for a row that is to be removed.
-    const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
+    const rows = this.#sweep.sweepNextBatch(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
       // `horizon` is the time of the peer's last purged deletion. A row with a later timestamp (`hlc`) can only have
       // been deleted later still. The peer would still have that tombstone, and would send it.
@@ -126,7 +126,7 @@ export class Merges {
     const { heads: lastPurgedVersions, horizon: lastPurgedTimestamp, settled: versionsHeldAtPurge } = record;
     const { origins, plain } = this.#context;
     for (const [origin, version] of lastPurgedVersions)
-      this.#tombstones.recordPurged(origins.indexOf(origin, plain), version);
+      this.#tombstones.recordPurged(origins.getOrAssignIndex(origin, plain), version);
     this.#tombstones.raiseHorizon(lastPurgedTimestamp, versionsHeldAtPurge);
   }
 
@@ -144,7 +144,7 @@ export class Merges {
       }
     });
     // A merge stores rows as they arrive. If it never reached `finish`, their versions are still not recorded as held.
-    return engine.log.unheld().length > 0;
+    return engine.log.keysOfIncompleteVersions().length > 0;
   }
 
   /**
@@ -165,8 +165,8 @@ export class Merges {
   #recordAsHeld(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;
     const { origins, plain } = this.#context;
-    origins.hold(origin, versions, NO_TIMESTAMP, plain);
-    origins.setLink(origin, undefined);
+    origins.markHeld(origin, versions, NO_TIMESTAMP, plain);
+    origins.setLatestHashLink(origin, undefined);
   }
 
   /** Runs one transaction. `sync` is SQLite's `synchronous` setting, where `FULL` waits for the disk. */

@@ -5,8 +5,8 @@
  */
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Engine, DatabaseContext } from "../engine.js";
-import { keepIfOwn } from "../rows/kept-rows.js";
-import { dropMark } from "../rows/ownership-marks.js";
+import { keepCopyIfOwn } from "../rows/kept-rows.js";
+import { deleteOwnershipMark } from "../rows/ownership-marks.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
 import { clockOf, type HashedClock } from "../rows/row-clock.js";
 import { quoteName } from "../sql/tokens.js";
@@ -68,7 +68,7 @@ export class RowSweep {
   /**
    * Processes one batch, and returns the removed rows of known tables. If it throws, the next call repeats the batch.
    */
-  next(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
+  sweepNextBatch(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
     const [source] = this.#remainingTables;
     if (source === undefined) return [];
     const { guard } = this.#context;
@@ -106,7 +106,7 @@ export class RowSweep {
   #remove({ table, key: keyBytes, clock }: LiveRow, { isInSchema }: Source): ChangedRow[] {
     const { plain, digest, unknownData, owners } = this.#context;
     digest.add(table, keyBytes, -clock.hash);
-    dropMark(plain, table, keyBytes);
+    deleteOwnershipMark(plain, table, keyBytes);
     owners.conflictLog.clearContested(plain, table, keyBytes);
     const rows = isInSchema ? this.engine.rows.get(table) : undefined;
     if (rows === undefined) {
@@ -116,12 +116,12 @@ export class RowSweep {
     const key = decodeKey(keyBytes, keyBytes.length);
     const stored = rows.read(key, keyBytes);
     // If the row belongs to this worker, save a copy, so that a mistaken removal can be undone.
-    keepIfOwn(plain, owners.self.worker, { rows, key, keyBytes, stored });
+    keepCopyIfOwn(plain, owners.self.worker, { rows, key, keyBytes, stored });
     const appBefore = rows.appOf(key, stored?.values);
     // Record the deletion as a change of the row's app. Its exact time is lost, but was later than the row's timestamp.
-    rows.noteAppLeft(appBefore, undefined, clock.hlc + 1n);
+    rows.recordIfRowLeftApp(appBefore, undefined, clock.hlc + 1n);
     rows.delete(key);
-    rows.clearUnknown(keyBytes);
+    rows.resetUnknownData(keyBytes);
     return [{ table, key, kind: "delete", appBefore, app: undefined }];
   }
 }

@@ -55,7 +55,7 @@ test.each<[what: string, sql: string, ignored?: string[]]>([
     ["k", 7n],
     ["l", 7n],
   ]);
-  expect(again.schemas.unadopted).toBeUndefined();
+  expect(again.schemas.migrationError).toBeUndefined();
   again.close();
 });
 
@@ -65,18 +65,18 @@ test("keeps the old schema if the rows violate the new one, also after a restart
   write(full, put({ id: "k" }));
   apply(empty, table("c INTEGER NOT NULL DEFAULT (1 + 1)")); // This member has no rows yet.
   send(empty, full);
-  expect(full.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
+  expect(full.schemas.migrationError).toMatchObject({ code: "schema-invalid" });
   write(full, put({ id: "l" }), { kind: "statements", statements: [{ sql: "UPDATE t SET a = 7", params: [] }] });
   full.close();
   const again = openTestDatabase(path, 2, FIRST);
-  expect(again.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
+  expect(again.schemas.migrationError).toMatchObject({ code: "schema-invalid" });
   expect(again.columns("t")).toEqual(["id", "a", "b"]);
   write(again, put({ id: "m" }));
   send(again, empty);
   const { write: row } = empty.schemas.plan(FIRST, ["t.c"]);
   write(empty, { kind: "rows", rows: row === undefined ? [] : [row] });
   send(empty, again);
-  expect(again.schemas.unadopted).toBeUndefined();
+  expect(again.schemas.migrationError).toBeUndefined();
   expect(again.digest()).toBe(empty.digest());
   for (const database of [again, empty]) database.close();
 });
@@ -89,7 +89,7 @@ test("keeps a dropped table while the schema that hides it cannot be adopted", (
   ];
   write(full, put({ id: "k" }), { kind: "rows", rows: [{ table: "u", values: { id: "k" } }] });
   apply(empty, table("c INTEGER NOT NULL DEFAULT (1 + 1)"), ["u"]);
-  write(empty, { kind: "rows", rows: [empty.schemas.drop(["u"])] });
+  write(empty, { kind: "rows", rows: [empty.schemas.buildDropWrite(["u"])] });
   send(empty, full);
   while (full.maintain(9));
   expect(full.comparableDigest()).toBeUndefined();
@@ -126,10 +126,13 @@ test("holds a schema version that this release cannot read, and goes on", () => 
     kind: "rows",
     rows: [schemaWrite({ version: 1, sql: "CREATE TABULATION t", author: "a".repeat(32), dropped: [] })],
   });
-  expect(database.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
+  expect(database.schemas.migrationError).toMatchObject({ code: "schema-invalid" });
   write(database, put({ id: "l" }));
   database.close();
   const again = openTestDatabase(path, 1, FIRST);
-  expect([again.schemas.unadopted?.code, again.read("SELECT count(*) FROM t")]).toEqual(["schema-invalid", [[2n]]]);
+  expect([again.schemas.migrationError?.code, again.read("SELECT count(*) FROM t")]).toEqual([
+    "schema-invalid",
+    [[2n]],
+  ]);
   again.close();
 });

@@ -25,7 +25,7 @@ export interface RefusedFiles {
   readonly reason: string;
 }
 
-export class Adoption {
+export class SchemaMigrator {
   readonly #db: Database;
   readonly #unknownData: UnknownData;
   #problem: AppError | undefined;
@@ -47,7 +47,7 @@ export class Adoption {
   }
 
   /** Returns the user tables that have rows or column values which the current schema cannot hold. */
-  unplacedTables(): string[] {
+  tablesWithUnknownData(): string[] {
     const { rows, columns } = this.#unknownData;
     const tables = new Set([...rows.tables(), ...columns.tables()]);
     return [...tables].filter(
@@ -86,7 +86,7 @@ export class Adoption {
       migrate(this.#db, files, this.#unknownData);
       return files;
     } catch (thrown) {
-      const { code, message } = refusalOf(thrown);
+      const { code, message } = toMigrationError(thrown);
       if (isFatal(thrown) || code === "store-busy") throw thrown;
       // `files` is still undefined if they could not even be read or parsed.
       this.#refusedFiles = files && { sql: files.sql, reason: message };
@@ -112,14 +112,14 @@ export class Adoption {
       return wanted;
     } catch (thrown) {
       if (otherwise === undefined || isFatal(thrown)) throw thrown;
-      this.#problem = refusalOf(thrown);
+      this.#problem = toMigrationError(thrown);
       return otherwise;
     }
   }
 }
 
 /** Converts the error of a failed migration to `store-busy` if a retry may help, and otherwise to `schema-invalid`. */
-export function refusalOf(thrown: unknown): AppError {
+export function toMigrationError(thrown: unknown): AppError {
   const error = transactionError(thrown);
   if (thrown instanceof AppError || error.code === "store-busy") return error;
   return new AppError("schema-invalid", `this agent's rows violate it: ${messageOf(thrown)}`, {

@@ -49,8 +49,11 @@ describe("a destructive schema", () => {
       sql(a, "INSERT INTO u VALUES ('1'), ('2')"),
     ];
     const hiding = apply(a, BASE, ["t.zone", "t.n", "u"]);
-    expect(codeOf(() => a.schemas.drop(["t.a"]))).toBe("bad-request");
-    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.zone", "t.n", "u"])] }], nextWallMs());
+    expect(codeOf(() => a.schemas.buildDropWrite(["t.a"]))).toBe("bad-request");
+    const [outcome] = a.commit(
+      [{ kind: "rows", rows: [a.schemas.buildDropWrite(["t.zone", "t.n", "u"])] }],
+      nextWallMs(),
+    );
     const dropping = must(outcome?.ok === true ? outcome.change : undefined, "a change");
     expect(a.comparableDigest()).toBeUndefined();
     while (a.maintain(2));
@@ -88,7 +91,7 @@ describe("a destructive schema", () => {
     ];
     const a = node(`${WIDER} ${OTHER} ${gone}`);
     const drop = (...names: string[]): Change => {
-      const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(names)] }], nextWallMs());
+      const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.buildDropWrite(names)] }], nextWallMs());
       return must(outcome?.ok === true ? outcome.change : undefined, "a change");
     };
     const rows = [
@@ -128,7 +131,7 @@ describe("a destructive schema", () => {
     const [a, late] = [node(`${WIDER} ${other}`), node(other)];
     const row = sql(a, "INSERT INTO t VALUES ('1', 'x', 'ams', 7)");
     const hiding = apply(a, `${BASE} ${other}`, ["t.zone", "t.n"]);
-    const [dropped] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.zone", "t.n"])] }], nextWallMs());
+    const [dropped] = a.commit([{ kind: "rows", rows: [a.schemas.buildDropWrite(["t.zone", "t.n"])] }], nextWallMs());
     const dropping = must(dropped?.ok === true ? dropped.change : undefined, "a change");
     late.apply([hiding, dropping, apply(a, other, ["t"])]);
     while (late.maintain(2));
@@ -150,7 +153,10 @@ describe("a destructive schema", () => {
       sql(a, "DELETE FROM u WHERE id = '3'"),
     ];
     const hiding = apply(a, BASE, ["t.zone", "t.n", "u"]);
-    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.zone", "t.n", "u"])] }], nextWallMs());
+    const [outcome] = a.commit(
+      [{ kind: "rows", rows: [a.schemas.buildDropWrite(["t.zone", "t.n", "u"])] }],
+      nextWallMs(),
+    );
     const dropping = must(outcome?.ok === true ? outcome.change : undefined, "a change");
     while (a.maintain(2));
     const back = [
@@ -198,7 +204,7 @@ describe("a destructive schema", () => {
     const [a, b, swept, late] = [node(schema), node(schema), node(schema), node(schema)];
     const row = sql(a, "INSERT INTO u VALUES ('1'), ('2')");
     const hiding = apply(a, BASE, ["t.n", "t.zone", "u"]);
-    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.n", "u"])] }], nextWallMs());
+    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.buildDropWrite(["t.n", "u"])] }], nextWallMs());
     const before = [row, hiding, must(outcome?.ok === true ? outcome.change : undefined, "a change")];
     for (const database of [b, swept, late]) database.apply(before);
     while (swept.maintain(2));

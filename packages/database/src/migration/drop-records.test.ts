@@ -33,7 +33,7 @@ const apply = (database: ReplicatedDatabase, schema: string, ignored: string[] =
   return commit(database, { kind: "rows", rows: [must(database.schemas.plan(schema, ignored).write, "a write")] });
 };
 const drop = (database: ReplicatedDatabase, ...names: string[]): Change => {
-  return commit(database, { kind: "rows", rows: [database.schemas.drop(names)] });
+  return commit(database, { kind: "rows", rows: [database.schemas.buildDropWrite(names)] });
 };
 const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM t ORDER BY id");
 

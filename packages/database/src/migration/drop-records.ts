@@ -9,13 +9,13 @@
 import type { RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Schema } from "../tables/schema.js";
-import { listedNames, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
+import { namesListedAsDropped, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
 import { addedColumns } from "./added-columns.js";
 import { prepareDroppedList } from "./dropped-list.js";
-import { additionRecord, dropRecord } from "./record-rows.js";
+import { buildAdditionRecord, buildDropRecord } from "./record-rows.js";
 
 /** Returns a local write, extended by the records of any schema versions that it contains. */
-export function withRecords(db: Database, current: Schema, write: Write): Write {
+export function withDropAndAddRecords(db: Database, current: Schema, write: Write): Write {
   if (write.kind !== "rows" || !write.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return write;
   const rows = write.rows.flatMap((row) =>
     row.table === SCHEMAS_TABLE_NAME ? versionWithRecords(db, current, row) : [row],
@@ -31,17 +31,17 @@ function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWr
 
   // A version's `dropped` column lists all drops so far, for releases that do not know records. Comparing it with the
   // previous version's list shows which drops are new.
-  const earlierDrops = listedNames(db);
+  const earlierDrops = namesListedAsDropped(db);
   const { newDrops, storedList: allDrops } = prepareDroppedList(text("dropped"), earlierDrops);
   const versionRow = { ...row, values: { ...row.values, dropped: allDrops } };
 
-  const dropRecords = newDrops.map((name) => dropRecord(name, version, author));
+  const dropRecords = newDrops.map((name) => buildDropRecord(name, version, author));
 
   // If `machines.zone` is dropped on Monday and added again on Tuesday, members need Tuesday's time to tell the new
   // column's values from the old column's. This member may not have heard of Monday's drop, so it cannot tell which
   // columns are returning. It therefore records every column that it adds.
   const isFirstVersion = schemaHistory(db).length === 0; // Nothing can have been dropped before it.
   const additions = isFirstVersion ? [] : addedColumns(current, text("sql"));
-  const additionRecords = additions.map((name) => additionRecord(name, version, author));
+  const additionRecords = additions.map((name) => buildAdditionRecord(name, version, author));
   return [versionRow, ...dropRecords, ...additionRecords];
 }

@@ -92,7 +92,7 @@ export class BatchEraser {
     const key = decodeKey(keyBytes, keyBytes.length);
     const hash = tableRows.read(key, keyBytes)?.clock?.hash ?? 0n;
     tableRows.delete(key);
-    tableRows.clearUnknown(keyBytes); // Deletes the row's data in the side tables too.
+    tableRows.resetUnknownData(keyBytes); // Deletes the row's data in the side tables too.
     this.#parts.digest.add(tableRows.table.name, keyBytes, -hash);
   }
 
@@ -114,7 +114,7 @@ export class BatchEraser {
     // This is empty if the table lacks the column. The update then stores only the new hash.
     const changedColumnIndexes = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
     tableRows.update(key, changedColumnIndexes, values, { ...row.clock, hash });
-    tableRows.clearUnknown(keyBytes, unknownToKeep); // Leaves only `unknownToKeep` in the side tables.
+    tableRows.resetUnknownData(keyBytes, unknownToKeep); // Leaves only `unknownToKeep` in the side tables.
     this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);
   }
 }

@@ -139,7 +139,7 @@ function readFinishedDropIds(db: Database): string[] {
  * Returns the tables affected by drops that `later` knows and that `earlier` has not finished erasing. In these tables,
  * the same version of a row can differ between the two databases.
  */
-export function erasedSince(earlier: Database, later: Database): string[] {
+export function tablesErasedSince(earlier: Database, later: Database): string[] {
   const finishedIds = readFinishedDropIds(earlier);
   return readDrops(later).names.flatMap((drop) => {
     if (finishedIds.includes(dropId(drop))) return [];
@@ -151,5 +151,5 @@ export function erasedSince(earlier: Database, later: Database): string[] {
 /** Whether dropped data is still being erased. Until that is finished, the rows match those of no other member. */
 export function isErasing(db: Database): boolean {
   // Comparing a database with itself gives the drops that it knows of, but has not finished.
-  return erasedSince(db, db).length > 0;
+  return tablesErasedSince(db, db).length > 0;
 }

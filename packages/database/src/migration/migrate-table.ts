@@ -14,7 +14,7 @@ import { moveColumnOut, moveTableOut } from "./move-data.js";
 import type { UnknownData } from "../rows/rows.js";
 import { isWord, quoteName, tokenize } from "../sql/tokens.js";
 import { isSameValue } from "../tables/affinity.js";
-import { hiddenColumns, hide as recordAsHidden, unhide as deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
+import { hiddenColumns, recordAsHidden, deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
 import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
 import type { Column } from "../tables/column-schema.js";
 import type { Schema } from "../tables/schema.js";

@@ -6,9 +6,9 @@
  * `patina schema drop`. Data for which there is no table or column yet waits in side tables, as `unknownData`.
  */
 import type { Database } from "@patina/sqlite";
-import { hiddenTable, hide, tablesOf, WHOLE_TABLE } from "../tables/hidden.js";
+import { hiddenTable, recordAsHidden, tablesOf, WHOLE_TABLE } from "../tables/hidden.js";
 import { readMeta, rowsTable, writeMeta } from "../tables/layout.js";
-import { rowsOf, type UnknownData } from "../rows/rows.js";
+import { createTableAccessors, type UnknownData } from "../rows/rows.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
 import type { TableSchema } from "../tables/table-schema.js";
 import { DroppedNames } from "../rows/dropped-names.js";
@@ -45,7 +45,7 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
     for (const { name } of old?.views ?? []) db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
     changeTables(db, old ?? { tables: [], indexes: [] }, schema, unknownData);
     for (const view of schema.views) db.exec(view.sql);
-    const tables = rowsOf(db, tablesOf(db, schema), unknownData);
+    const tables = createTableAccessors(db, tablesOf(db, schema), unknownData);
     // A column that was dropped and added again must not show its old values, so move those values to the side tables.
     moveStaleDataOut(db, tables, unknownData, drops.names);
     // Move in the data from the side tables that now fits. Such data either arrived before its table or column existed,
@@ -74,7 +74,7 @@ export function changeTables(db: Database, old: Tables, wanted: Tables, unknownD
   }
   for (const { name, createSql } of old.tables.filter(isChanged)) {
     db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
-    if (!after.has(name)) hide(db, name, WHOLE_TABLE, { definition: createSql });
+    if (!after.has(name)) recordAsHidden(db, name, WHOLE_TABLE, { definition: createSql });
   }
   for (const table of wanted.tables.filter(isChanged)) {
     const previousDefinition = before.get(table.name) ?? hiddenTable(db, table.name);

@@ -39,8 +39,8 @@ function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dro
     if (dropped.isRowDropped(table.name, row.clock.hlc)) continue; // The row will be erased.
     db.exec("SAVEPOINT take_in");
     try {
-      // `putState` also removes the row from the side table.
-      rows.putState(keyValues, key, decodeState(table, row.state, row.state.length), row.clock);
+      // `putPeerRow` also removes the row from the side table.
+      rows.putPeerRow(keyValues, key, decodeState(table, row.state, row.state.length), row.clock);
     } catch (thrown) {
       if (!db.inTransaction || isFatal(thrown)) throw thrown;
       db.exec("ROLLBACK TO take_in"); // A CHECK or a type refuses the row.

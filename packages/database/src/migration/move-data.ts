@@ -75,7 +75,7 @@ function moveStaleRowsOut(db: Database, rows: TableRows, droppedAt: Hlc, { rows:
     const { values, clock, unknownColumns } = must(rows.read(key, keyBytes), "a row just found");
     if (clock === undefined) continue; // The row was inserted directly into the file. An integrity check reports it.
     rows.delete(key);
-    rows.clearUnknown(keyBytes);
+    rows.resetUnknownData(keyBytes);
     sideRows.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, unknownColumns) });
   }
 }

@@ -41,7 +41,7 @@ function atOnce(loser: readonly [schema: string, ...rows: string[]], winner: rea
   const second = [apply(b, winner[0]), sql(b, winner[1])];
   a.apply(second);
   b.apply(first);
-  for (const database of [a, b]) expect(database.schemas.unadopted).toBeUndefined();
+  for (const database of [a, b]) expect(database.schemas.migrationError).toBeUndefined();
   return { a, b };
 }
 

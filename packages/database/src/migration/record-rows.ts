@@ -12,13 +12,13 @@ import { recordText } from "../tables/drop-events.js";
 import { SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
 
 /** Only the latest drop of a name matters, so all its drops have the same key, and overwrite each other. */
-export function dropRecord(name: string, version: number, author: string): RowWrite {
+export function buildDropRecord(name: string, version: number, author: string): RowWrite {
   const key = negativeHashOf(name);
   return { table: SCHEMAS_TABLE_NAME, values: { version: key, sql: recordText("dropped", version, name), author } };
 }
 
 /** A column's data counts from its first addition after a drop, so a later addition must get a key of its own. */
-export function additionRecord(name: string, version: number, author: string): RowWrite {
+export function buildAdditionRecord(name: string, version: number, author: string): RowWrite {
   const key = negativeHashOf(`${name} ${version} ${author}`);
   return { table: SCHEMAS_TABLE_NAME, values: { version: key, sql: recordText("added", version, name), author } };
 }

@@ -49,7 +49,7 @@ test.each<[what: string, files: string | (() => string), isTaken: boolean]>([
     const database = openTestDatabase(path, 1, "", { schemaSql: files });
     expect(database.schemas.sql).toBe(isTaken ? files : OWN);
     expect(database.read("SELECT * FROM notes, tags")).toEqual([["n", "kept", "too", "t"]]);
-    expect([database.digest(), database.schemas.unadopted]).toEqual([digest, undefined]);
+    expect([database.digest(), database.schemas.migrationError]).toEqual([digest, undefined]);
     expect(database.schemas.refusedFiles?.sql).toBe(files === VIOLATED + MORE ? files : undefined);
     database.close();
   }
@@ -71,10 +71,10 @@ test("a new member with narrower files names the tables whose data it cannot sho
   const [peer, path] = [withRows(scratch.newPath()), scratch.newPath()];
   const narrow = openTestDatabase(path, 2, NOTES.replace(", old TEXT", ""));
   narrow.apply(peer.extract(peer.origin, Ranges.of(1, 1), Infinity).changes);
-  expect(narrow.schemas.unplacedTables().sort()).toEqual(["notes", "tags"]);
+  expect(narrow.schemas.tablesWithUnknownData().sort()).toEqual(["notes", "tags"]);
   narrow.close();
   const wide = openTestDatabase(path, 2, OWN);
-  expect(wide.schemas.unplacedTables()).toEqual([]);
+  expect(wide.schemas.tablesWithUnknownData()).toEqual([]);
   expect(wide.read("SELECT * FROM notes, tags")).toEqual([["n", "kept", "too", "t"]]);
   for (const database of [peer, wide]) database.close();
 });

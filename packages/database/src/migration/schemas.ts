@@ -6,20 +6,20 @@
  */
 import type { AppError, NodeId, RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Adoption, RefusedFiles } from "./adoption.js";
-import { withRecords } from "./drop-records.js";
+import type { SchemaMigrator, RefusedFiles } from "./adoption.js";
+import { withDropAndAddRecords } from "./drop-records.js";
 import type { Eraser } from "./eraser.js";
 import { hiddenNames } from "../tables/hidden.js";
 import type { Schema } from "../tables/schema.js";
 import { schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.js";
 import { planChange, type PlannedSchema } from "./trial.js";
-import { dropVersion } from "../tables/next-schema-version.js";
+import { nextVersionWithDrops } from "../tables/next-schema-version.js";
 
 export interface SchemasParts {
   readonly db: Database;
   /** This node, recorded as the author of the versions that it applies. */
   readonly author: NodeId;
-  readonly adoption: Adoption;
+  readonly adoption: SchemaMigrator;
   /** The engine is read through the context, because a schema change replaces it. */
   readonly context: { readonly engine: { readonly schema: Schema; readonly eraser: Pick<Eraser, "isDue"> } };
 }
@@ -36,7 +36,7 @@ export class Schemas {
   }
 
   /** Why this member has not adopted the latest version and keeps the one before; undefined if it has. */
-  get unadopted(): AppError | undefined {
+  get migrationError(): AppError | undefined {
     return this.#parts.adoption.problem;
   }
 
@@ -46,8 +46,8 @@ export class Schemas {
   }
 
   /** Returns the user tables that have rows or column values which the current schema cannot hold. */
-  unplacedTables(): string[] {
-    return this.#parts.adoption.unplacedTables();
+  tablesWithUnknownData(): string[] {
+    return this.#parts.adoption.tablesWithUnknownData();
   }
 
   /** Whether dropped data is still being erased here. */
@@ -78,9 +78,9 @@ export class Schemas {
    * Removing a table or column from the schema only hides it. This returns the write that erases its data on every
    * member. Throws `bad-request` for names that are not hidden.
    */
-  drop(names: readonly string[]): RowWrite {
+  buildDropWrite(names: readonly string[]): RowWrite {
     const { db, author } = this.#parts;
-    const version = dropVersion(schemaHistory(db), names, hiddenNames(db), author);
+    const version = nextVersionWithDrops(schemaHistory(db), names, hiddenNames(db), author);
     return schemaWrite(version);
   }
 
@@ -89,7 +89,7 @@ export class Schemas {
    * two members write version 5 at once, only one version survives. The records of both survive, so that all members
    * still erase the same data.
    */
-  withRecords(writes: readonly Write[]): readonly Write[] {
-    return writes.map((write) => withRecords(this.#parts.db, this.#schema, write));
+  withDropAndAddRecords(writes: readonly Write[]): readonly Write[] {
+    return writes.map((write) => withDropAndAddRecords(this.#parts.db, this.#schema, write));
   }
 }

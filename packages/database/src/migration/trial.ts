@@ -14,7 +14,7 @@ import { createEngineTables, readMeta, rowsTable } from "../tables/layout.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
 import { schemaHistory, schemaWrite } from "../tables/schema-history.js";
 import type { SchemaPlan } from "../tables/schema-plan.js";
-import { refusalOf } from "./adoption.js";
+import { toMigrationError } from "./adoption.js";
 import { changeTables, type Tables } from "./migrate.js";
 import { nextVersion } from "../tables/next-schema-version.js";
 import { type RowsToCopy, touchedTables } from "./touched-tables.js";
@@ -49,7 +49,7 @@ export function planChange(db: Database, change: SchemaChange): PlannedSchema {
 }
 
 /** Returns an error if existing rows violate the schema. Throws `disk-full` if there is no room for the copies. */
-export function refusalOfTrial(db: Database, wanted: Schema): AppError | undefined {
+export function trialMigrationError(db: Database, wanted: Schema): AppError | undefined {
   try {
     tryAll(db, parseSchema(readMeta(db, "schema") ?? ""), wanted);
     return undefined;
@@ -81,7 +81,7 @@ function tryGroup(db: Database, touched: ReadonlyMap<string, RowsToCopy>, curren
     changeTables(copy, onlyTouched(current), onlyTouched(wanted), sideTables);
   } catch (cause) {
     // A fatal error, such as a full disk, says nothing about the schema. Any other error is a reason to refuse it.
-    if (!isFatal(cause)) throw refusalOf(cause);
+    if (!isFatal(cause)) throw toMigrationError(cause);
     throw new AppError("disk-full", `cannot copy the changed tables to try the schema: ${messageOf(cause)}`, {
       cause,
       hint: "Nothing was changed. Make room in the agent's TMPDIR, or in /var/tmp if it has none.",

@@ -77,12 +77,12 @@ export class ConflictLog {
     if (this.#mayHaveContestedRows) DELETE_CONTESTED.on(db).run(table, key);
   }
 
-  doubtfulCount(db: Database): number {
+  contestedCount(db: Database): number {
     return this.#mayHaveContestedRows ? Number(db.prepare("SELECT count(*) FROM _patina_doubtful").pluck().get()) : 0;
   }
 
   /** Lists the contested rows, oldest first. */
-  doubtful(db: Database): ContestedRow[] {
+  contestedRows(db: Database): ContestedRow[] {
     const rows = db.prepare("SELECT tbl, key, epoch, owner, other FROM _patina_doubtful ORDER BY seq").all();
     return (rows as StoredContestedRow[]).map(({ other, ...row }) => {
       return { kind: "doubtful", ...recordOf(row), other: other ?? undefined };
@@ -90,7 +90,7 @@ export class ConflictLog {
   }
 
   /** Lists this member's fenced writes, oldest first. */
-  fenced(db: Database): FencedWrite[] {
+  fencedWrites(db: Database): FencedWrite[] {
     const sql = "SELECT tbl, key, origin, version, owner, epoch FROM _patina_fenced ORDER BY seq";
     return (db.prepare(sql).all() as StoredFencedWrite[]).map(({ origin, version, ...row }) => {
       return { kind: "fenced", ...recordOf(row), origin, version, isOurs: true };

@@ -128,7 +128,7 @@ test(
           for (const it of history) {
             const worker = perform(world, it);
             world.check(worker);
-            counts.doubtful += worker.database.owners.doubtfulCount();
+            counts.doubtful += worker.database.owners.contestedCount();
           }
           world.settle();
           counts.steps += history.length;

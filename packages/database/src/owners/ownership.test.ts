@@ -275,7 +275,7 @@ describe("a forgotten tombstone", () => {
     claim(a, "kept");
     drop(a, "kept");
     drop(a, "gone");
-    a.deletions.noteStable(
+    a.deletions.startPurge(
       new Map([[a.origin, 99]]),
       BigInt(clock.wallMs + 1000) << 16n,
       BigInt(clock.wallMs + 1000) << 16n,
@@ -306,7 +306,7 @@ describe("two owners of one epoch", () => {
     for (const database of [a, b, c]) {
       expect(row(database, "m")).toEqual(["c", 0n]);
       expect(database.owners.conflicts().doubtful).toEqual([doubt]);
-      expect(database.owners.doubtfulCount()).toBe(1);
+      expect(database.owners.contestedCount()).toBe(1);
     }
     // The winner claims the row again, which ends the doubt everywhere.
     expect(epochOf(changeOf(claim(c, "m")))).toBe(2);

@@ -9,7 +9,7 @@
  * To detect them, a mark is stored beside the row. It has the timestamp of the last write that B had seen (`cut`), and
  * for a deleted row also the last owner.
  *
- * A local write calls `authorize` and then `noteWritten`. A replicated row calls `record` if it conflicts with the
+ * A local write calls `authorize` and then `noteWritten`. A replicated row calls `recordConflict` if it conflicts with the
  * local state, and `noteMerged` if it wins.
  */
 import type { ContestedRow, FencedWrite, Ownership, OwnershipConflict, SqlValue } from "@patina/base";
@@ -55,11 +55,11 @@ export class Owners {
 
   /** Returns the rows that two workers have claimed (`doubtful`), and this node's writes that lost to a new owner. */
   conflicts(): { readonly doubtful: readonly ContestedRow[]; readonly fenced: readonly FencedWrite[] } {
-    return { doubtful: this.conflictLog.doubtful(this.#db), fenced: this.conflictLog.fenced(this.#db) };
+    return { doubtful: this.conflictLog.contestedRows(this.#db), fenced: this.conflictLog.fencedWrites(this.#db) };
   }
 
-  doubtfulCount(): number {
-    return this.conflictLog.doubtfulCount(this.#db);
+  contestedCount(): number {
+    return this.conflictLog.contestedCount(this.#db);
   }
 
   /** Assigns a local write its epoch and ownership mark. Throws `not-owner` if this worker may not make the write. */
@@ -84,7 +84,7 @@ export class Owners {
   }
 
   /** Records a conflict between two states of a row, and returns what is new about it for callers to report. */
-  record(db: Database, address: RowAddress, conflict: StateConflict): OwnershipConflict[] {
+  recordConflict(db: Database, address: RowAddress, conflict: StateConflict): OwnershipConflict[] {
     const { table, key, keyBytes } = address;
     const { winner, loser, isFenced, isContested } = conflict;
     const { owner } = winner;

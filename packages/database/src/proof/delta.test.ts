@@ -109,7 +109,7 @@ describe("deltas", () => {
     const before = database.holdings();
     write(database, [remove("a")], WALL_MS + 1);
     expect(taken(database, path, before).delta).toMatchObject({ kind: "delta", changes: 1 });
-    database.deletions.noteStable(
+    database.deletions.startPurge(
       new Map([[database.origin, 3]]),
       database.highWater() + 1n,
       database.highWater() + 1n,
@@ -138,7 +138,7 @@ describe("deltas", () => {
     const image = scratch.newPath();
     const base = await takeImage(path, image);
     const since = database.holdings();
-    write(database, [{ kind: "rows", rows: [database.schemas.drop(["t.v"])] }]);
+    write(database, [{ kind: "rows", rows: [database.schemas.buildDropWrite(["t.v"])] }]);
     database.maintain(1);
     expect(taken(database, path, since).delta.kind).toBe("behind");
     while (database.maintain(1));

@@ -9,12 +9,12 @@
  */
 import { z } from "zod";
 import { RECORD_TABLES } from "./cluster-records.js";
-import { type Details, KeyForm, parsedJson, type RecordKind } from "./kind.js";
+import { type DetailsCodec, KeyTemplate, parsedJson, type RecordKind } from "./kind.js";
 import { timeMs } from "./detail-codecs.js";
 
-export type AccessKind<T> = RecordKind<T> & { readonly details: Details<T> };
+export type AccessKind<T> = RecordKind<T> & { readonly details: DetailsCodec<T> };
 
-function json<T>(schema: z.ZodType<T>): Details<T> {
+function json<T>(schema: z.ZodType<T>): DetailsCodec<T> {
   return { encode: (it) => JSON.stringify(it), decode: (text) => schema.safeParse(parsedJson(text)).data };
 }
 
@@ -23,7 +23,7 @@ const grant = z.object({ certificate: z.string(), signature: z.string(), at: tim
 /** The fields that all these kinds share. `present` means that a restore keeps the record's current value. */
 const inTokenTable = (form: string) => ({
   table: RECORD_TABLES.tokens,
-  key: new KeyForm("id", form, ":"),
+  key: new KeyTemplate("id", form, ":"),
   restore: "present" as const,
 });
 

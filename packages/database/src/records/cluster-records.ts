@@ -12,7 +12,7 @@
  *   present           it keeps its current value
  *   deleted           it is deleted
  */
-import { KeyForm, type RecordKind } from "./kind.js";
+import { KeyTemplate, type RecordKind } from "./kind.js";
 import {
   absenceCodec,
   departureCodec,
@@ -44,15 +44,15 @@ export function eventField(name: string): string {
 
 // Several kinds can share a table, because the form of a row's key tells its kind. For example, a row with `n1/gone` in
 // the column `node` has the form `<node>/gone`. A placeholder that ends in dots may contain slashes.
-const inMembersTable = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
-const inWorkersTable = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
+const inMembersTable = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyTemplate("node", form) });
+const inWorkersTable = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyTemplate("node", form) });
 /** Declares a kind of order, such as a drain. A cancelled order keeps its row, which is marked as inactive. */
 const inOrdersTable = (form: string) => ({
   table: RECORD_TABLES.orders,
-  key: new KeyForm("kind", form),
+  key: new KeyTemplate("kind", form),
   restore: "present" as const,
 });
-const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
+const inOwnTable = (table: string, column: string) => ({ table, key: new KeyTemplate(column, "<any...>") });
 
 /**
  * The cluster's members and its event log. The checksum of the cluster's data omits this table, so an event does not

@@ -5,7 +5,7 @@
  */
 import type { AbsenceRecord, Outage } from "@patina/endpoints";
 import { z } from "zod";
-import { type Details, parsedJson } from "./kind.js";
+import { type DetailsCodec, parsedJson } from "./kind.js";
 
 /** Longer texts in an event are truncated. */
 export const EVENT_TEXT_CHARS_MAX = 300;
@@ -30,26 +30,26 @@ export interface Drop {
   readonly hashes: readonly string[];
 }
 
-export const emptyCodec: Details<undefined> = { encode: () => "", decode: () => undefined };
-export const textCodec: Details<string> = { encode: (it) => it, decode: (it) => it };
-export const nodesCodec: Details<readonly string[]> = {
+export const emptyCodec: DetailsCodec<undefined> = { encode: () => "", decode: () => undefined };
+export const textCodec: DetailsCodec<string> = { encode: (it) => it, decode: (it) => it };
+export const nodesCodec: DetailsCodec<readonly string[]> = {
   encode: (it) => it.join(),
   decode: (it) => (it === "" ? [] : it.split(",")),
 };
-export const secondsCodec: Details<number> = { encode: String, decode: Number };
-export const timesCodec: Details<readonly number[]> = {
+export const secondsCodec: DetailsCodec<number> = { encode: String, decode: Number };
+export const timesCodec: DetailsCodec<readonly number[]> = {
   encode: (it) => it.join(),
   decode: (it) => (it.match(/\d+/g) ?? []).map(Number),
 };
 
 /** Says how a node departed. The text is empty once the node has returned. */
-export const departureCodec: Details<"left" | "dead" | undefined> = {
+export const departureCodec: DetailsCodec<"left" | "dead" | undefined> = {
   encode: (how) => how ?? "",
   decode: (it) => (it === "left" || it === "dead" ? it : undefined),
 };
 
 /** Says how long a host has been unreachable, and how far its automatic removal has progressed. */
-export const absenceCodec: Details<AbsenceRecord> = {
+export const absenceCodec: DetailsCodec<AbsenceRecord> = {
   encode: (it) => JSON.stringify(it),
   decode: (it) => {
     const { awayMs, isRemoved, droppedIn } = (parsedJson(it) ?? {}) as Partial<Record<keyof AbsenceRecord, unknown>>;
@@ -62,7 +62,7 @@ export const absenceCodec: Details<AbsenceRecord> = {
 };
 
 /** The text is the comma-separated node ids, a space, and then the fixed-length hashes without separators. */
-export const dropCodec: Details<Drop> = {
+export const dropCodec: DetailsCodec<Drop> = {
   encode: (it) => `${it.nodes.join()} ${it.hashes.join("")}`,
   decode: (it) => {
     const [owners = "", hashes = ""] = it.split(" ");
@@ -70,7 +70,7 @@ export const dropCodec: Details<Drop> = {
   },
 };
 
-export const eventCodec: Details<EventDetails> = {
+export const eventCodec: DetailsCodec<EventDetails> = {
   encode: ({ atMs, texts }) =>
     JSON.stringify({ atMs: Math.floor(atMs), ...texts }, (_, value: unknown) =>
       typeof value === "string" && value.length > EVENT_TEXT_CHARS_MAX
@@ -94,7 +94,7 @@ const outageShape = z.object({
   downMs: timeMs,
   lastMs: timeMs,
 });
-export const outageCodec: Details<Omit<Outage, "key">> = {
+export const outageCodec: DetailsCodec<Omit<Outage, "key">> = {
   encode: (it) => JSON.stringify(it),
   decode: (it) => outageShape.safeParse(parsedJson(it)).data,
 };

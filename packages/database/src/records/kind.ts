@@ -1,7 +1,7 @@
 /**
  * The types for declaring a kind of record in Patina's replicated system tables, such as an event or a revocation.
  * Several kinds share one table, because earlier releases must be able to replicate kinds that they do not know. The
- * kinds in a table are told apart by the form of their keys (`KeyForm`).
+ * kinds in a table are told apart by the form of their keys (`KeyTemplate`).
  */
 import { assert } from "@patina/base";
 
@@ -23,16 +23,16 @@ export type RestorePolicy =
  * Converts a record's details to and from the text of one column. Any member can write these rows, so `decode` must
  * never throw on malformed text.
  */
-export interface Details<T> {
+export interface DetailsCodec<T> {
   encode(details: T): string;
   decode(text: string): T | undefined;
 }
 
 export interface RecordKind<T = unknown> {
   readonly table: string;
-  readonly key: KeyForm;
+  readonly key: KeyTemplate;
   /** Undefined if the record's values are stored directly in the table's columns. */
-  readonly details?: Details<T>;
+  readonly details?: DetailsCodec<T>;
   /** Describes how long the record is kept. This is documentation only. */
   readonly lifetime: string;
   readonly restore: RestorePolicy;
@@ -42,7 +42,7 @@ export interface RecordKind<T = unknown> {
  * A template for keys, such as `<node>/gone`, which can build, parse and select them. A placeholder matches any text
  * without the separator. If its name ends in dots, as in `<name...>`, it matches the separator too.
  */
-export class KeyForm {
+export class KeyTemplate {
   readonly column: string;
   /** An SQL condition for the rows of this form. It uses the key's index if the form begins with a fixed text. */
   readonly sql: string;

@@ -37,7 +37,8 @@ function write(row: RowWrite): Change {
 
 const put = (app: string): RowWrite => ({ table: "t", values: { id: "m", app } });
 const gone: RowWrite = { table: "t", values: { id: "m" }, deleted: true };
-const highWater = (app: string): bigint[] => [database, peer].map((each) => storeOf(each).apps.highWater("t", app));
+const highWater = (app: string): bigint[] =>
+  [database, peer].map((each) => storeOf(each).apps.latestTimestamp("t", app));
 
 test("a row that goes to another app leaves its stamp with the first one", () => {
   write(put("web"));
@@ -58,5 +59,5 @@ test("so does a deleted row that returns with another app, and a statement that 
     WALL,
   );
   if (renamed[0]?.ok !== true) throw must(renamed[0], "an outcome").error;
-  expect(storeOf(database).apps.highWater("t", "api")).toBe(must(renamed[0].change, "a change").hlc);
+  expect(storeOf(database).apps.latestTimestamp("t", "api")).toBe(must(renamed[0].change, "a change").hlc);
 });

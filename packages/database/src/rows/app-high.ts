@@ -11,6 +11,6 @@ const RAISE = new SharedStatement(
   "INSERT INTO _patina_app_high VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET hlc = max(hlc, excluded.hlc)",
 );
 
-export function raiseAppHigh(db: Database, table: string, app: string, hlc: Hlc): void {
+export function raiseAppTimestamp(db: Database, table: string, app: string, hlc: Hlc): void {
   RAISE.on(db).run(table, app, hlc);
 }

@@ -1,5 +1,5 @@
 /**
- * Finds out why rows of an app may be missing on this agent, for `Apps.quarantined`. The quarantine keeps replicated
+ * Finds out why rows of an app may be missing on this agent, for `Apps.quarantineReasons`. The quarantine keeps replicated
  * changes that could not be applied, each with a reason such as a violated CHECK. It has no index by app, so its
  * changes are decoded one by one.
  */

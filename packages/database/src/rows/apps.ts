@@ -44,12 +44,12 @@ export class Apps {
   }
 
   /** The column that names a row's app, if the table has one. */
-  column(table: string): string | undefined {
+  appColumn(table: string): string | undefined {
     return this.#context.engine.tables.get(table)?.appColumn;
   }
 
   /** The column that names a row's worker: the owner column, or else `fallbackColumn` if the table has it. */
-  worker(table: string, fallbackColumn: string): string | undefined {
+  workerColumn(table: string, fallbackColumn: string): string | undefined {
     const definition = this.#context.engine.tables.get(table);
     if (definition === undefined) return undefined;
     const ownerColumn = definition.values[definition.ownerIndex];
@@ -58,12 +58,12 @@ export class Apps {
   }
 
   /** The columns of a table's primary key. */
-  key(table: string): readonly string[] {
+  keyColumns(table: string): readonly string[] {
     return this.#context.engine.tables.get(table)?.key ?? [];
   }
 
   /** Returns the reasons why changes to this app's rows are in quarantine. Only the quarantine's start is searched. */
-  quarantined(app: string): readonly string[] {
+  quarantineReasons(app: string): readonly string[] {
     return quarantineReasons(this.#context, app);
   }
 
@@ -76,9 +76,9 @@ export class Apps {
   }
 
   /** Returns when a row was last written or deleted, or undefined if there is neither a row nor a tombstone. */
-  stamp(table: string, key: readonly SqlValue[]): Hlc | undefined {
+  rowTimestamp(table: string, key: readonly SqlValue[]): Hlc | undefined {
     const { rowsTable = table } = this.#context.engine.tables.get(table) ?? {};
-    const where = this.key(table)
+    const where = this.keyColumns(table)
       .map((column) => `${quoteName(column)} = ?`)
       .join(" AND ");
     const sql = `SELECT _patina_hlc FROM ${quoteName(rowsTable)} WHERE ${where}
@@ -90,7 +90,7 @@ export class Apps {
   /**
    * Returns the latest timestamp of an app's rows, including deleted ones. It is 0 for a table without an app column.
    */
-  highWater(table: string, app: string): Hlc {
+  latestTimestamp(table: string, app: string): Hlc {
     const { rowsTable, appColumn } = this.#context.engine.tables.get(table) ?? {};
     if (rowsTable === undefined || appColumn === undefined) return 0n;
     // `_patina_app_high` keeps the timestamps of purged tombstones, and of rows that moved to another app.

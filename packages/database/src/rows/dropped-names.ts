@@ -65,7 +65,7 @@ export class DroppedNames {
   }
 
   /** Erases all stale values from a local write, because the row's new timestamp would make them look current. */
-  removeFrom(row: PendingRow): PendingRow {
+  cleanLocalWrite(row: PendingRow): PendingRow {
     const table = row.rows.table.name;
     if (!this.#columnDrops.has(table)) return row;
     // The values that this write leaves alone date from the row's previous write. A new key has no previous write, but
@@ -78,7 +78,11 @@ export class DroppedNames {
    * Erases the dropped values from a peer's row, and hides its other stale values. Hiding is enough, because the row
    * keeps its timestamp, which still marks those values as stale.
    */
-  strip({ table, hlc: writtenAt, state }: RowChange, tableShape: Shape, decoded: DecodedState | undefined): RowValues {
+  cleanPeerRow(
+    { table, hlc: writtenAt, state }: RowChange,
+    tableShape: Shape,
+    decoded: DecodedState | undefined,
+  ): RowValues {
     if (decoded === undefined || !this.#columnDrops.has(table)) return { decoded, state };
     const mustHide = (column: string): boolean => this.isStale(table, column, writtenAt);
     const mustAlsoErase = (column: string): boolean => this.isValueDropped(table, column, writtenAt);

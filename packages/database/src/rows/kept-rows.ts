@@ -45,14 +45,14 @@ interface RowToRemove {
 }
 
 /** Keeps a copy of a row that is about to be removed, if the row belongs to `worker`. */
-export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: RowToRemove): void {
+export function keepCopyIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: RowToRemove): void {
   if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
   const { epoch, hlc, origin } = stored.clock;
   const state = encodeState(rows.table, stored.values);
-  keep(db, { table: rows.table.name, key: keyBytes, epoch, hlc, origin, state });
+  keepRowCopy(db, { table: rows.table.name, key: keyBytes, epoch, hlc, origin, state });
 }
 
-export function keep(db: Database, { table, key, epoch, hlc, origin, state }: Omit<KeptRow, "id">): void {
+export function keepRowCopy(db: Database, { table, key, epoch, hlc, origin, state }: Omit<KeptRow, "id">): void {
   const fields: Fields = [table, base64(key), String(hlc), base64(state), origin, epoch];
   writeMeta(db, `kept-row/${table}/${base64(key)}/${hlc}`, JSON.stringify(fields));
 }

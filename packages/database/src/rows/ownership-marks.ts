@@ -60,6 +60,6 @@ export class OwnershipMarks {
 }
 
 /** Deletes a row's mark. Call it when the row's tombstone is purged. */
-export function dropMark(db: Database, table: string, key: Uint8Array): void {
+export function deleteOwnershipMark(db: Database, table: string, key: Uint8Array): void {
   DROP.on(db).run(table, key);
 }

@@ -63,7 +63,7 @@ interface PendingOwnership {
  * Suppose that a peer sent the number 5 for a column that is TEXT here. The 5 went into `unknownColumns`, and the
  * column got its default. If a local write now sets the column to "abc", the 5 is obsolete.
  */
-export function unknownColumnsLeft(
+export function unreplacedUnknownColumns(
   table: Table,
   values: readonly SqlValue[],
   unknownColumns: readonly UnknownColumn[],

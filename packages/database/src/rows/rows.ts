@@ -14,7 +14,7 @@ import { isSameValue, isStoredAsIs } from "../tables/affinity.js";
 import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
 import type { UnknownColumn, UnknownColumns } from "./unknown-columns.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
-import { raiseAppHigh } from "./app-high.js";
+import { raiseAppTimestamp } from "./app-high.js";
 import { encodeKey } from "./row-codec.js";
 import type { DecodedState } from "./state-codec.js";
 import { quoteName } from "../sql/tokens.js";
@@ -40,7 +40,11 @@ export interface UnknownData {
   readonly rows: UnknownRows;
 }
 
-export function rowsOf(db: Database, tables: readonly Table[], unknownData: UnknownData): Map<string, TableRows> {
+export function createTableAccessors(
+  db: Database,
+  tables: readonly Table[],
+  unknownData: UnknownData,
+): Map<string, TableRows> {
   return new Map(tables.map((table) => [table.name, new TableRows(db, table, unknownData)]));
 }
 
@@ -93,7 +97,7 @@ export class TableRows extends RoleColumns {
   }
 
   /** Deletes the row's data from the side tables, and then stores any given `unknownColumns` in its place. */
-  clearUnknown(keyBytes: Uint8Array, unknownColumns: readonly UnknownColumn[] = []): void {
+  resetUnknownData(keyBytes: Uint8Array, unknownColumns: readonly UnknownColumn[] = []): void {
     this.#unknownData.columns.put(this.#db, this.table.name, keyBytes, unknownColumns);
     this.#unknownData.rows.drop(this.#db, this.table.name, keyBytes);
   }
@@ -102,7 +106,7 @@ export class TableRows extends RoleColumns {
    * Writes a row that a peer has sent, over the `current` one if there is any. Returns the values as stored, and throws
    * if SQLite rejects the row.
    */
-  putState(
+  putPeerRow(
     key: readonly SqlValue[],
     keyBytes: Uint8Array,
     { values, unknownColumns }: DecodedState,
@@ -115,7 +119,7 @@ export class TableRows extends RoleColumns {
     // If the peer sent '5' for an INTEGER column, SQLite has just stored 5, and the row no longer matches its hash.
     const mayBeConverted = values.some((value, i) => !isStoredAsIs(value, must(columns[i], "a column").affinity));
     if (mayBeConverted) return this.#undoConversions(key, keyBytes, values, unknownColumns, clock);
-    this.clearUnknown(keyBytes, unknownColumns);
+    this.resetUnknownData(keyBytes, unknownColumns);
     return values;
   }
 
@@ -142,12 +146,12 @@ export class TableRows extends RoleColumns {
     }
     if (convertedColumns.length > 0) this.update(key, convertedColumns, valuesInTable, clock);
     const sortedByName = [...unknownColumns, ...originalValues].sort((a, b) => (a[0] < b[0] ? -1 : 1));
-    this.clearUnknown(keyBytes, sortedByName);
+    this.resetUnknownData(keyBytes, sortedByName);
     return valuesInTable;
   }
 
   /** Throws `bad-request` if a user's SQL has stored text that is not valid UTF-8. */
-  assertText(key: readonly SqlValue[], values: readonly SqlValue[]): void {
+  assertValidUtf8(key: readonly SqlValue[], values: readonly SqlValue[]): void {
     assertStoredText(this.#db, this.table, key, values);
   }
 
@@ -164,7 +168,7 @@ export class TableRows extends RoleColumns {
   }
 
   /** Sets the clock of a row that users' SQL has written. */
-  stamp(key: readonly SqlValue[], clock: HashedClock): void {
+  setClock(key: readonly SqlValue[], clock: HashedClock): void {
     this.#sql.stamp.on(this.#db).run(clock.epoch, clock.hlc, clock.origin, clock.version, clock.hash, ...key);
   }
 
@@ -189,8 +193,8 @@ export class TableRows extends RoleColumns {
    * normally the highest timestamp of its rows. If the newest row of `blog` moves to `shop`, the remaining rows of
    * `blog` are all older. The recorded time keeps the latest change of `blog` from moving backwards.
    */
-  noteAppLeft(oldApp: string | undefined, newApp: string | undefined, hlc: Hlc): void {
-    if (oldApp !== undefined && oldApp !== newApp) raiseAppHigh(this.#db, this.table.name, oldApp, hlc);
+  recordIfRowLeftApp(oldApp: string | undefined, newApp: string | undefined, hlc: Hlc): void {
+    if (oldApp !== undefined && oldApp !== newApp) raiseAppTimestamp(this.#db, this.table.name, oldApp, hlc);
   }
 }
 

@@ -11,7 +11,7 @@ import { literalText, type TextOf, UNBOUNDED } from "./cost.js";
 import { numberParameters } from "./parameters.js";
 import { type Token, tokenize } from "./tokens.js";
 import type { FindTarget } from "./write-statement.js";
-import { copiesOfWrite } from "./write-cost.js";
+import { maxValueCopiesOfWrite } from "./write-cost.js";
 
 type Tokens = readonly Token[];
 
@@ -35,7 +35,7 @@ export class CheapWrites {
   }
 
   /** Whether the transaction is cheap enough, both to parse and to execute, to start on the main thread. */
-  includes(statements: readonly Statement[]): boolean {
+  isCheap(statements: readonly Statement[]): boolean {
     const parsedOnlyOnce = new Set<string>();
     let charsToParse = 0;
     let bytesToCopy = 0;
@@ -49,7 +49,7 @@ export class CheapWrites {
       if (isCostKnownFromText) parsedOnlyOnce.add(sql);
 
       // Then limit the work of executing. UNBOUNDED is infinite, and so always exceeds the limit.
-      bytesToCopy += this.copiesOf(statement) * sizeOf(statement);
+      bytesToCopy += this.maxValueCopies(statement) * sizeOf(statement);
       if (bytesToCopy > COPIED_BYTES_MAX) return false;
     }
     return true;
@@ -58,7 +58,7 @@ export class CheapWrites {
   /**
    * Returns the most copies of one value that the statement makes per row, or UNBOUNDED if its cost has no known bound.
    */
-  copiesOf(statement: Statement): number {
+  maxValueCopies(statement: Statement): number {
     const copies = this.#copiesWithoutParameters(statement.sql);
     if (copies !== UNBOUNDED) return copies;
     // A search such as `LIKE ?` is cheap if its pattern is short, so try again with the actual parameters.
@@ -84,7 +84,7 @@ export class CheapWrites {
       const tokens = tokenize(sql);
       while (tokens.at(-1)?.text === ";") tokens.pop();
       const textOf = params === undefined ? literalText : textLookupWithParameters(tokens, params);
-      return copiesOfWrite(tokens, this.#findTable, textOf);
+      return maxValueCopiesOfWrite(tokens, this.#findTable, textOf);
     } catch {
       return UNBOUNDED; // The statement is invalid. Its error is reported when the separate process runs it.
     }

@@ -18,12 +18,12 @@ export function splitAt(tokens: Tokens, isSeparator: (token: Token) => boolean):
   return pieces;
 }
 
-export function itemsOf(list: Tokens): Tokens[] {
+export function splitAtCommas(list: Tokens): Tokens[] {
   return splitAt(list, ({ text }) => text === ",");
 }
 
 /** The tokens in the parentheses that open at `open`. */
-export function inside(tokens: Tokens, open: number): Tokens {
+export function tokensInParentheses(tokens: Tokens, open: number): Tokens {
   let end = open + 1;
   // The end of the tokens counts as -Infinity rather than 0, because an unmatched `)` makes depths negative.
   while ((tokens[end]?.depth ?? -Infinity) > (tokens[open]?.depth ?? 0)) end++;
@@ -31,7 +31,7 @@ export function inside(tokens: Tokens, open: number): Tokens {
 }
 
 export function withoutParentheses(tokens: Tokens): Tokens {
-  const isWrapped = tokens[0]?.text === "(" && inside(tokens, 0).length === tokens.length - 2;
+  const isWrapped = tokens[0]?.text === "(" && tokensInParentheses(tokens, 0).length === tokens.length - 2;
   return isWrapped ? withoutParentheses(tokens.slice(1, -1)) : tokens;
 }
 

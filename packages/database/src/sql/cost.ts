@@ -6,7 +6,7 @@
  * and `hex(a)` counts as four, because its result is longer than `a`. The lists below group SQLite's functions by this
  * growth. Subqueries, and functions that this file does not know, cost UNBOUNDED.
  */
-import { inside, itemsOf } from "./clauses.js";
+import { tokensInParentheses, splitAtCommas } from "./clauses.js";
 import { foldName, isWord, nameOf, type Token } from "./tokens.js";
 
 type Tokens = readonly Token[];
@@ -47,7 +47,7 @@ const HARMLESS_WORDS = setOf(
 );
 
 /** Returns the most copies of one column or parameter that the expressions make per row, or UNBOUNDED if unknown. */
-export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
+export function maxValueCopies(tokens: Tokens, textOf: TextOf = literalText): number {
   if (tokens.some(({ depth }) => depth > DEPTH_MAX || depth < 0)) return UNBOUNDED;
   const copies = new Map<string, number>();
   // The top of this stack is how much the enclosing calls can enlarge a value. At `a` in `hex(hex(a))`, the stack is
@@ -97,13 +97,13 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   const name = foldName(nameOf(tokens[open - 1]) ?? "");
   if (name === "" || KEYWORDS.has(name) || NON_GROWING_FUNCTIONS.has(name)) return 1;
   if (ESCAPING.has(name)) return ESCAPING_GROWTH;
-  const items = itemsOf(inside(tokens, open));
+  const items = splitAtCommas(tokensInParentheses(tokens, open));
   // Each argument's text, or undefined if the argument is not a constant.
   const [firstArg, ...others] = items.map((item) => (item.length === 1 ? textOf(item[0]) : undefined));
   // `json_extract` can copy its first argument once for each path, and `concat_ws` once for each joined value.
   if (name === "json_extract" || name === "concat_ws") return Math.max(1, others.length);
   if (name === "randomblob") {
-    const argument = inside(tokens, open)
+    const argument = tokensInParentheses(tokens, open)
       .map(({ text }) => text)
       .join(" ");
     const isSmallConstant = /^\d\d?$/.test(argument);

@@ -6,11 +6,11 @@ import { tableOf } from "../tables/layout.js";
 import { parseSchema } from "../tables/schema.js";
 import { assignmentsOf } from "./assignments.js";
 import { CheapWrites } from "./cheap-writes.js";
-import { inside } from "./clauses.js";
-import { copiesOf } from "./cost.js";
+import { tokensInParentheses } from "./clauses.js";
+import { maxValueCopies } from "./cost.js";
 import { numberParameters } from "./parameters.js";
 import { assertReadStatement } from "./read-statement.js";
-import { refuseSecrets } from "./secrets.js";
+import { assertNoSecretTables } from "./secrets.js";
 import { tokenize } from "./tokens.js";
 import { rewriteWrite } from "./write-statement.js";
 
@@ -30,7 +30,7 @@ const PARSERS: readonly Parser[] = [
     name: "writes",
     samples: WRITES,
     parse: (sql) => [
-      cheap.includes([{ sql, params: [] }]),
+      cheap.isCheap([{ sql, params: [] }]),
       assignmentsOf(tokenize(rewriteWrite(sql, () => table)), () => table.insertColumns),
     ],
   },
@@ -39,9 +39,9 @@ const PARSERS: readonly Parser[] = [
     samples: ["WITH c AS (SELECT ?2, :a, x'00') SELECT hex(a) /* c */ FROM \"t\", _patina_meta WHERE a LIKE 'x%';"],
     parse: (sql) => [
       assertReadStatement(sql),
-      refuseSecrets(sql),
+      assertNoSecretTables(sql),
       numberParameters(tokenize(sql)),
-      copiesOf(tokenize(sql)),
+      maxValueCopies(tokenize(sql)),
     ],
   },
 ];
@@ -53,6 +53,6 @@ test.each(PARSERS)("$name: any input is read or refused", FUZZ_TEST, async (pars
 test("a write with parentheses that close nothing is not cheap, and its check ends", () => {
   const sql = "DELETE FROM t WHERE id = 1)) AND replace(a";
   const tokens = tokenize(sql);
-  expect(inside(tokens, tokens.length - 2)).toEqual(tokens.slice(-1));
-  expect(cheap.includes([{ sql, params: [] }])).toBe(false);
+  expect(tokensInParentheses(tokens, tokens.length - 2)).toEqual(tokens.slice(-1));
+  expect(cheap.isCheap([{ sql, params: [] }])).toBe(false);
 });

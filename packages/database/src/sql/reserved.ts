@@ -14,7 +14,7 @@ export function isReserved(name: string): boolean {
 }
 
 /** Throws `sql-not-allowed` if a statement mentions a reserved name anywhere, whether quoted or not. */
-export function refuseReserved(tokens: readonly Token[]): void {
+export function assertNoReservedNames(tokens: readonly Token[]): void {
   const positions = new ValuePositions();
   tokens.forEach((token, at) => {
     positions.advance(token, tokens[at - 1]);

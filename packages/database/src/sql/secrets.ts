@@ -17,7 +17,7 @@ const MAYBE_SECRET = new RegExp(RESERVED_PREFIX, "i");
  * only the tables that a statement names, unless an operator has put one into a view. Strings are checked too, because
  * SQLite accepts them as names, except after an equals sign.
  */
-export function refuseSecrets(sql: string): void {
+export function assertNoSecretTables(sql: string): void {
   if (!MAYBE_SECRET.test(sql)) return;
   let previousToken: Token | undefined;
   for (const token of eachToken(sql)) {

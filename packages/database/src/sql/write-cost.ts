@@ -5,8 +5,8 @@
  * The cost is how many times the statement may copy one value, since copies take both time and memory. For example,
  * `a || a` makes two copies. A statement that reads other rows, or exceeds a limit below, costs `UNBOUNDED`.
  */
-import { inside, itemsOf } from "./clauses.js";
-import { COPIES_MAX, copiesOf, type TextOf, UNBOUNDED } from "./cost.js";
+import { tokensInParentheses, splitAtCommas } from "./clauses.js";
+import { COPIES_MAX, maxValueCopies, type TextOf, UNBOUNDED } from "./cost.js";
 import { isWord, type Token } from "./tokens.js";
 import { type FindTarget, targetOf } from "./write-statement.js";
 
@@ -21,7 +21,7 @@ const UPSERTS_MAX = 8;
  * Returns the statement's cost, or throws if its target table is invalid. `find` looks up a table, and `textOf` gives a
  * token's text value if that is known.
  */
-export function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
+export function maxValueCopiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
   if (isWord(tokens[0], "WITH")) return UNBOUNDED;
   const afterTableName = tokens.slice(targetOf(tokens, find).nameAt + 1);
   // A subquery or a FROM clause has no bounded cost. The FROM in `a IS DISTINCT FROM b` is only an operator.
@@ -50,7 +50,7 @@ function copiesOfUpdateOrDelete(afterTableName: Tokens, textOf: TextOf): number 
 }
 
 function copiesWithinLimit(expressions: Tokens, textOf: TextOf): number {
-  const copies = copiesOf(expressions, textOf);
+  const copies = maxValueCopies(expressions, textOf);
   return copies > COPIES_MAX ? UNBOUNDED : copies;
 }
 
@@ -61,7 +61,7 @@ function copiesWithinLimit(expressions: Tokens, textOf: TextOf): number {
  */
 function seeksOf(condition: Tokens): number {
   return condition.reduce((seeks, token, at) => {
-    if (isWord(token, "IN")) return seeks * Math.max(1, itemsOf(inside(condition, at + 1)).length);
+    if (isWord(token, "IN")) return seeks * Math.max(1, splitAtCommas(tokensInParentheses(condition, at + 1)).length);
     return isWord(token, "OR") ? seeks * 2 : seeks;
   }, 1);
 }

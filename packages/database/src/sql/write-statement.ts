@@ -12,7 +12,7 @@
  * SQLite would otherwise expect values for the extra columns.
  */
 import { AppError } from "@patina/base";
-import { refuseReserved } from "./reserved.js";
+import { assertNoReservedNames } from "./reserved.js";
 import { isWord, nameOf, quoteName, type Token, tokenize } from "./tokens.js";
 
 /** The table with the rows, and the columns that an INSERT without a column list means. */
@@ -31,7 +31,7 @@ export type FindTarget = (name: string) => WriteTarget | undefined;
 export function rewriteWrite(sql: string, find: FindTarget): string {
   const tokens = tokenize(sql);
   while (tokens.at(-1)?.text === ";") tokens.pop();
-  refuseReserved(tokens);
+  assertNoReservedNames(tokens);
   const verbAt = verbIndex(tokens);
   const verb = tokens[verbAt];
   const targetAt = targetIndex(tokens, verbAt);

@@ -20,7 +20,7 @@ const DISK_ERROR = /^SQLITE_(FULL|IOERR|READONLY|CANTOPEN)/;
 export type DiskTrouble = "full" | "doubtful";
 
 /** Classifies a disk failure. Returns undefined for errors that fixing the disk would not cure, such as corruption. */
-export function troubleOf({ cause }: AppError): DiskTrouble | undefined {
+export function classifyDiskFailure({ cause }: AppError): DiskTrouble | undefined {
   if (!(cause instanceof Database.SqliteError) || !DISK_ERROR.test(cause.code)) return undefined;
   return cause.code === "SQLITE_FULL" ? "full" : "doubtful";
 }

@@ -5,7 +5,7 @@
  */
 import { statSync } from "node:fs";
 import { AppError } from "@patina/base";
-import { type DiskTrouble, transactionError, troubleOf } from "./sqlite-error.js";
+import { type DiskTrouble, transactionError, classifyDiskFailure } from "./sqlite-error.js";
 
 /**
  * While the write-ahead log is far below its limit, its size is checked only once per this many writes. A check costs a
@@ -38,12 +38,12 @@ export class WriteGuard {
   /**
    * Whether the error is caused by the current disk failure rather than by corruption, so that reads are still safe.
    */
-  isOfDisk(error: AppError): boolean {
-    return this.trouble !== undefined && (error === this.failure || troubleOf(error) !== undefined);
+  isCausedByDiskFailure(error: AppError): boolean {
+    return this.trouble !== undefined && (error === this.failure || classifyDiskFailure(error) !== undefined);
   }
 
   /** Refuses writes with this error until the file is reopened. */
-  giveUp(error: AppError): void {
+  refuseWritesUntilReopen(error: AppError): void {
     this.#failure = { error, trouble: "doubtful" };
   }
 
@@ -72,7 +72,7 @@ export class WriteGuard {
       const error = transactionError(thrown);
       // The first failure is kept, except that a full disk can be superseded by a more serious failure.
       const shouldRecord = this.#failure === undefined || this.trouble === "full";
-      if (error.code === "store-failed" && shouldRecord) this.#failure = { error, trouble: troubleOf(error) };
+      if (error.code === "store-failed" && shouldRecord) this.#failure = { error, trouble: classifyDiskFailure(error) };
       throw error;
     }
   }

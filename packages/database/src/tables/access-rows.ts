@@ -50,7 +50,11 @@ export function recordsById<T>(database: Reader, kind: AccessKind<T>): Map<strin
   );
 }
 
-export function recordRow<T>({ table, key, details }: AccessKind<T>, parts: readonly string[], value: T): RowWrite {
+export function buildRecordWrite<T>(
+  { table, key, details }: AccessKind<T>,
+  parts: readonly string[],
+  value: T,
+): RowWrite {
   // Only `id` and `hash` carry data. The other columns, which describe tokens, get placeholder values.
   const values = {
     id: key.of(...parts),
@@ -62,7 +66,10 @@ export function recordRow<T>({ table, key, details }: AccessKind<T>, parts: read
   return { table, values };
 }
 
-export function recordDeletion({ table, key }: Pick<RecordKind, "table" | "key">, parts: readonly string[]): RowWrite {
+export function buildRecordDeletion(
+  { table, key }: Pick<RecordKind, "table" | "key">,
+  parts: readonly string[],
+): RowWrite {
   return { table, values: { [key.column]: key.of(...parts) }, deleted: true };
 }
 

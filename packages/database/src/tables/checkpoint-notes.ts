@@ -43,7 +43,7 @@ export class CheckpointNotes {
   }
 
   /** The write that records a checkpoint. */
-  note({ level, manifest, atMs }: CheckpointNote): RowWrite {
+  buildWrite({ level, manifest, atMs }: CheckpointNote): RowWrite {
     return { table: CHECKPOINTS_TABLE.name, values: { level, manifest, at: BigInt(Math.floor(atMs)) } };
   }
 }

@@ -25,13 +25,13 @@ const TRUE = /^(true|t|yes|y|on)$/i;
 const FALSE = /^(false|f|no|n|off)$/i;
 
 /** Throws `bad-request`, with the column as `field`. */
-export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
+export function convertToColumnType(column: TypedColumn, value: SqlValue): SqlValue {
   const { kind } = column;
   if (value === null || kind === "any" || kind === "blob") return value;
   if (value instanceof Uint8Array) {
     // JSON has no type for bytes, so a list of small numbers arrives here as bytes. A column of an unrecognised type
     // (`other`), such as UUID, may hold bytes. Elsewhere the user meant a list, so it is turned back into JSON text.
-    return kind === "other" ? value : columnValue(column, `[${value.join(",")}]`);
+    return kind === "other" ? value : convertToColumnType(column, `[${value.join(",")}]`);
   }
   switch (kind) {
     case "text":

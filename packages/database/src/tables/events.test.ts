@@ -12,7 +12,7 @@ import {
   eventStartRow,
   readEvent,
   readEvents,
-  surplusEvents,
+  surplusEventDeletions,
 } from "./events.js";
 import { outageRow, readOutages } from "./outages.js";
 
@@ -62,7 +62,8 @@ test("a failure at a second agent does not replace a success, and a start alone 
 test("a caller who floods the record pushes out only its own oldest events", () => {
   write([...finished(0, "ann", "delete"), ...finished(1, "bot", "rollback")]);
   write(Array.from({ length: EVENTS_MAX - 2 }, (_, n) => finished(n + 2, "bot", "delete")).flat());
-  for (let n = EVENTS_MAX; n < EVENTS_MAX + 3; n++) write([...surplusEvents(read), ...finished(n, "bot", "delete")]);
+  for (let n = EVENTS_MAX; n < EVENTS_MAX + 3; n++)
+    write([...surplusEventDeletions(read), ...finished(n, "bot", "delete")]);
   const kept = readEvents(read, ALL).map(({ key }) => key);
   expect([kept.length, kept.slice(-3)]).toEqual([EVENTS_MAX, ["k5", "k1", "k0"]]);
   expect(read(EVENT_ROWS)).toHaveLength(2 * EVENTS_MAX);

@@ -16,7 +16,7 @@ import type { EventDetails } from "../records/detail-codecs.js";
 /** The possible outcomes. If agents have recorded several for one operation, the first in this list is reported. */
 export const EVENT_OUTCOMES = ["done", "failed", "interrupted"] as const;
 
-/** How many events a cluster keeps. `surplusEvents` chooses which ones to delete. */
+/** How many events a cluster keeps. `surplusEventDeletions` chooses which ones to delete. */
 export const EVENTS_MAX = 2000;
 /** The most old events to delete for one new event. After a network partition, the log can be twice its limit. */
 const DROPPED_AT_ONCE_MAX = 50;
@@ -95,7 +95,7 @@ export function readEvent(read: Read, key: string): StoredEvent | undefined {
  * Returns the deletions that make room for one more event. Events are grouped by caller and action, and the largest
  * group loses its oldest events. A caller who floods the log therefore displaces only its own events.
  */
-export function surplusEvents(read: Read): RowWrite[] {
+export function surplusEventDeletions(read: Read): RowWrite[] {
   const eventCount = Number(read(`SELECT count(*) ${FROM_STARTS}`)[0]?.[0]);
   const surplus = Math.min(eventCount + 1 - EVENTS_MAX, DROPPED_AT_ONCE_MAX);
   if (surplus <= 0) return [];

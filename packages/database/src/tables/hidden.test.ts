@@ -130,8 +130,12 @@ describe("a hidden column", () => {
     const both = wider("n INTEGER, g INTEGER AS (m * 10 + n), h INTEGER CHECK (h > n)");
     b.apply([apply(a, both), sql(a, "INSERT INTO t (id, m, n, h) VALUES ('1', 1, 7, 8)")]);
     b.apply([apply(a, BASE, ["t.g", "t.h", "t.n"])]);
-    expect([a.schemas.unadopted, b.schemas.unadopted, all(b)]).toEqual([undefined, undefined, [["1", null, 1n]]]);
-    expect(() => a.schemas.drop(["t.g"])).toThrow("not hidden");
+    expect([a.schemas.migrationError, b.schemas.migrationError, all(b)]).toEqual([
+      undefined,
+      undefined,
+      [["1", null, 1n]],
+    ]);
+    expect(() => a.schemas.buildDropWrite(["t.g"])).toThrow("not hidden");
     a.apply([sql(b, "UPDATE t SET m = 2")]);
     b.apply([apply(a, both)]);
     for (const database of [a, b]) expect(database.read("SELECT m, n, g, h FROM t")).toEqual([[2n, 7n, 27n, 8n]]);
@@ -150,7 +154,7 @@ describe("a hidden column", () => {
     ]);
     expect(() => sql(a, "UPDATE t SET n = -1")).toThrow(AppError);
     apply(a, BASE, ["t.n"]);
-    commit(a, { kind: "rows", rows: [a.schemas.drop(["t.n"])] });
+    commit(a, { kind: "rows", rows: [a.schemas.buildDropWrite(["t.n"])] });
     while (a.maintain(1));
     apply(a, wider(column));
     expect(all(nodes.reopened(a))).toEqual([
@@ -167,7 +171,7 @@ test("names with a comma or a point can be hidden, but not dropped", () => {
   sql(a, "INSERT INTO t VALUES ('1', 'kept', 5)");
   apply(a, BASE, ["t.a", "t,m"]);
   for (const name of ["t.a", "t,m"]) {
-    expect(() => a.schemas.drop([name])).toThrow(
+    expect(() => a.schemas.buildDropWrite([name])).toThrow(
       expect.objectContaining({ code: "bad-request", message: expect.stringContaining("cannot be dropped") }),
     );
   }
@@ -218,7 +222,7 @@ test("drops tables with their hidden columns, and readers see the rest all the w
   );
   apply(a, `${BASE} ${u}); ${v});`, ["u.n", "v.n"]);
   apply(a, BASE, ["u", "v"]);
-  commit(a, { kind: "rows", rows: [a.schemas.drop(["u", "u.n", "v", "v.n"])] });
+  commit(a, { kind: "rows", rows: [a.schemas.buildDropWrite(["u", "u.n", "v", "v.n"])] });
   const read = (): string[] => {
     const { changes } = a.snapshot(undefined, 1 << 20);
     return changes.flatMap(({ body, hlc }) => decodeBody(body, hlc, 100).map(({ table }) => table));
@@ -234,7 +238,7 @@ test("rows written while a column is being erased do not keep its values", () =>
   const a = node(wider("n INTEGER"));
   sql(a, "INSERT INTO t VALUES ('1', 'x', 1, 1), ('2', 'y', 2, 2), ('3', 'z', 3, 3)");
   apply(a, BASE, ["t.n"]);
-  commit(a, { kind: "rows", rows: [a.schemas.drop(["t.n"])] });
+  commit(a, { kind: "rows", rows: [a.schemas.buildDropWrite(["t.n"])] });
   sql(a, "UPDATE t SET a = 'w' WHERE id = '1'", "UPDATE t SET id = '4' WHERE id = '3'");
   apply(a, wider("n TEXT"));
   commit(a, { kind: "rows", rows: [{ table: "t", values: { id: "2", a: "w" } }] });
@@ -255,7 +259,7 @@ test("a dropped table leaves no hidden columns to a new table of its name", () =
   const a = node(`${BASE} ${other}`);
   apply(a, `${BASE} ${u}`, ["u.n"]);
   apply(a, BASE, ["u"]);
-  commit(a, { kind: "rows", rows: [a.schemas.drop(["u"])] });
+  commit(a, { kind: "rows", rows: [a.schemas.buildDropWrite(["u"])] });
   while (a.maintain(1));
   apply(a, `${BASE} ${u}`);
   sql(a, "INSERT INTO u VALUES ('1')");

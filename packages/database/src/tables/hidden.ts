@@ -34,7 +34,7 @@ interface Hidden {
  * Records a column as hidden, or the `WHOLE_TABLE`. A hidden column normally stays in its SQLite table. A column with a
  * CHECK constraint is instead set aside (`isAside`): it leaves the table, and its values are kept in `_patina_extras`.
  */
-export function hide(
+export function recordAsHidden(
   db: Database,
   table: string,
   column: string,
@@ -44,7 +44,7 @@ export function hide(
   db.prepare("INSERT OR REPLACE INTO _patina_hidden VALUES (?, ?, ?)").run(table, column, storedDefinition);
 }
 
-export function unhide(db: Database, table: string, column: string): void {
+export function deleteHiddenRecord(db: Database, table: string, column: string): void {
   db.prepare("DELETE FROM _patina_hidden WHERE tbl = ? AND name = ?").run(table, column);
 }
 

@@ -115,7 +115,7 @@ export function dropMeta(db: Database, key: string): void {
 }
 
 /** Makes a dummy write to force a sync. SQLite syncs the write-ahead log only for a commit that has written to it. */
-export function countSync(db: Database): void {
+export function writeToForceSync(db: Database): void {
   writeMeta(db, "syncs", String(Number(readMeta(db, "syncs") ?? 0) + 1));
 }
 

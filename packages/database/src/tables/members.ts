@@ -72,7 +72,7 @@ export class Members {
   }
 
   /** Sets this node's new database id. */
-  rename(db: DbId): void {
+  setOwnDbId(db: DbId): void {
     this.#self.db = db;
   }
 
@@ -141,7 +141,7 @@ export class Members {
   /**
    * Whether the last restore removed the node from the roster because it was not running. It may have rejoined since.
    */
-  wasDropped(node: NodeId): boolean {
+  wasAbsentAtRestore(node: NodeId): boolean {
     return this.#rowsByKey.has(ABSENT_AT_RESTORE.key.of(node));
   }
 
@@ -187,8 +187,8 @@ export class Members {
     return { table: MEMBERS_TABLE.name, values: { node, db: entry.db, evicted: 1n } };
   }
 
-  /** The write that records that a node was not running during a restore (see `wasDropped`). */
-  dropping(node: NodeId): RowWrite {
+  /** The write that records that a node was not running during a restore (see `wasAbsentAtRestore`). */
+  buildAbsentAtRestoreWrite(node: NodeId): RowWrite {
     return { table: MEMBERS_TABLE.name, values: { node: ABSENT_AT_RESTORE.key.of(node), db: "", evicted: 1n } };
   }
 

@@ -23,8 +23,8 @@ beforeEach(() => (database = openTestDatabase(scratch.newPath(), 1, SCHEMA)));
 
 const sql = (text: string): WriteOutcome | undefined =>
   database.commit([{ kind: "statements", statements: [{ sql: text, params: [] }] }], 1_800_000_000_000 + ++tick)[0];
-const move = (state: "gone" | "here"): ReturnType<ReplicatedDatabase["moves"]["writing"]> =>
-  database.moves.writing({
+const move = (state: "gone" | "here"): ReturnType<ReplicatedDatabase["moves"]["buildWrite"]> =>
+  database.moves.buildWrite({
     table: "machines",
     id: "m-1",
     app: "web",
@@ -83,7 +83,7 @@ test("a claim deletes another worker's row, and that worker's late writes lose",
 test("a database of a release without these tables has their rows after the upgrade", () => {
   const path = scratch.newPath();
   const before = openTestDatabase(path, 1, SCHEMA);
-  before.commit([{ kind: "rows", rows: before.workers.naming("a", "w-1") }], 1_800_000_000_000);
+  before.commit([{ kind: "rows", rows: before.workers.buildNameWrites("a", "w-1") }], 1_800_000_000_000);
   const digest = before.digest();
   before.close();
   const db = new Database(path); // That release keeps rows of unknown tables as they came.

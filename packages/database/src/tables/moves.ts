@@ -88,13 +88,13 @@ export class MoveNotes {
   }
 
   /** The write that stores a note. */
-  writing({ table, id, app, atMs, note }: StoredMove): RowWrite {
+  buildWrite({ table, id, app, atMs, note }: StoredMove): RowWrite {
     const values = { tbl: table, id, app, at: BigInt(Math.floor(atMs)), note: JSON.stringify(note) };
     return { table: MOVES_TABLE.name, values };
   }
 
   /** The write that deletes a note. */
-  forgetting({ table, id }: StoredMove): RowWrite {
+  buildDeletion({ table, id }: StoredMove): RowWrite {
     return { table: MOVES_TABLE.name, values: { tbl: table, id }, deleted: true };
   }
 
@@ -102,7 +102,7 @@ export class MoveNotes {
    * Throws `not-owner` if the machine has moved to another region. Its old worker may still write the machine's state
    * periodically, which would otherwise recreate the row.
    */
-  assertHere(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
+  assertNotMovedAway(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
     if (this.#byMachine.size === 0) return;
     const move = this.#byMachine.get(machineKey(table, String(key[0])));
     // Notes identify a machine by a single key column, so they never apply to a table with a composite key.

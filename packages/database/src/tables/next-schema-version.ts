@@ -1,6 +1,6 @@
 /**
  * Builds the next version of a cluster's schema, without committing it. `nextVersion` does so for a new schema text.
- * A table or column that the new text lacks is only hidden, and keeps its data. `dropVersion` builds the version that
+ * A table or column that the new text lacks is only hidden, and keeps its data. `nextVersionWithDrops` builds the version that
  * erases such data, for `patina schema drop`. Both take the `history` of versions with the latest first.
  */
 import { AppError, type NodeId } from "@patina/base";
@@ -44,7 +44,7 @@ export function nextVersion(
  * Builds the schema version that erases hidden tables and columns. A name that was dropped before is listed again,
  * because it may have new data. Throws `bad-request` for a name that is not hidden, or cannot be dropped.
  */
-export function dropVersion(
+export function nextVersionWithDrops(
   history: readonly SchemaVersion[],
   names: readonly string[],
   hidden: readonly HiddenName[],

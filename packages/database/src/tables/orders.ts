@@ -7,7 +7,7 @@ import type { RowWrite } from "@patina/base";
 import type { OrderDetails, OrderKind, Orders } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { ORDER_RECORDS } from "../records/cluster-records.js";
-import type { Details } from "../records/kind.js";
+import type { DetailsCodec } from "../records/kind.js";
 import { rowsTable } from "./layout.js";
 import { parseSystemTable } from "./schema.js";
 import type { TableSchema } from "./table-schema.js";
@@ -65,18 +65,18 @@ export class WorkerOrders {
   }
 
   /** Returns the write that puts an order into force. */
-  ordering<Kind extends OrderKind>(worker: string, kind: Kind, atMs: number, details: OrderDetails[Kind]): RowWrite {
+  buildWrite<Kind extends OrderKind>(worker: string, kind: Kind, atMs: number, details: OrderDetails[Kind]): RowWrite {
     const detail = detailsOf(kind)?.encode(details) ?? "";
     return { table: ORDERS.table, values: { worker, kind, active: 1n, detail, at: BigInt(Math.floor(atMs)) } };
   }
 
   /** Returns the write that cancels an order. */
-  lifting(worker: string, kind: OrderKind, atMs: number): RowWrite {
+  buildCancellation(worker: string, kind: OrderKind, atMs: number): RowWrite {
     return { table: ORDERS.table, values: { worker, kind, active: 0n, detail: "", at: BigInt(Math.floor(atMs)) } };
   }
 }
 
 /** Returns the codec for an order's details, or undefined for a kind that only a later release knows. */
-function detailsOf(kind: string): Details<unknown> | undefined {
+function detailsOf(kind: string): DetailsCodec<unknown> | undefined {
   return Object.values(ORDER_RECORDS).find(({ key }) => key.partsIn(kind) !== undefined)?.details;
 }

@@ -37,12 +37,12 @@ export class Registrars {
   }
 
   /** Returns the write that stores a registrar's state. */
-  writing(worker: string, { source, isLapsed, boot, report }: RegistrarState): RowWrite {
+  buildWrite(worker: string, { source, isLapsed, boot, report }: RegistrarState): RowWrite {
     return { table: this.table, values: { worker, source, lapsed: isLapsed ? 1n : 0n, boot, report } };
   }
 
   /** Returns the write that deletes a registrar's row. */
-  forgetting(worker: string, source: string): RowWrite {
+  buildDeletion(worker: string, source: string): RowWrite {
     return { table: this.table, values: { worker, source }, deleted: true };
   }
 }

@@ -43,7 +43,7 @@ export function schemaHistory(db: Database): SchemaVersion[] {
 }
 
 /** Maps each name that the latest version lists as dropped to whether the drop has a record. */
-export function listedNames(db: Database): ReadonlyMap<string, boolean> {
+export function namesListedAsDropped(db: Database): ReadonlyMap<string, boolean> {
   const latest = readHistoryRows(db, SCHEMAS_TABLE_NAME).versions.at(-1);
   return latest?.listed ?? new Map();
 }

@@ -64,7 +64,7 @@ export class Workers {
   }
 
   /** Returns the writes that set a node's worker name and record its former name. There are none if it is unchanged. */
-  naming(node: NodeId, worker: string): RowWrite[] {
+  buildNameWrites(node: NodeId, worker: string): RowWrite[] {
     const previousName = this.all().get(node);
     if (previousName === worker) return [];
     const former =

@@ -141,7 +141,7 @@ export class SchemaWorld {
       case "plain":
         return this.#put(database, must(database.schemas.plan(schemas.plain, [name]).write, "a change"));
       case "drop":
-        this.#put(database, database.schemas.drop([name]));
+        this.#put(database, database.schemas.buildDropWrite([name]));
         return void this.#drops.push(database.highWater());
       case "write": // All columns that the member shows.
         return this.#put(database, { table, values: { id: KEY, ...this.#newValues(database) } });
@@ -201,7 +201,7 @@ export class SchemaWorld {
 
   #isHidden(database: ReplicatedDatabase): boolean {
     try {
-      return database.schemas.drop([this.#subject.name]).table !== "";
+      return database.schemas.buildDropWrite([this.#subject.name]).table !== "";
     } catch {
       return false;
     }

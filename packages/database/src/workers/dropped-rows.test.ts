@@ -24,7 +24,7 @@ beforeEach(() => {
     worker: "x",
     limits: { ...defaultDatabaseLimits, deletionsKeptMax: 10 },
   });
-  write(host, host.workers.naming(host.owners.self.node, "w"));
+  write(host, host.workers.buildNameWrites(host.owners.self.node, "w"));
 });
 afterEach(() => [host, other].forEach((database) => database.close()));
 afterAll(() => scratch.remove());
@@ -46,7 +46,7 @@ const rescues = (): RowWrite[] => host.droppedRows.nextRewrites(100).rewrites.ma
 function forget(beforeMs: number): number {
   const heads = new Map([...other.holdings()].map(([origin, { head }]) => [origin, head]));
   for (let pass = 0; pass < 3; pass++) {
-    other.deletions.noteStable(heads, hlcFromMs(beforeMs), hlcFromMs(9000));
+    other.deletions.startPurge(heads, hlcFromMs(beforeMs), hlcFromMs(9000));
     while (other.maintain(100));
   }
   return Number(other.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0]);
@@ -59,7 +59,7 @@ test("a host takes back a drop, but no user's deletion before or after it", () =
     ["a", "b"].map((id) => ({ table: "free", values: { id, ...values } })),
   );
   write(other, [{ table: "free", values: { id: "a" }, deleted: true }]);
-  write(other, other.droppedRows.dropping("w", other.workerRows.of("w")));
+  write(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")));
   write(host, rescues());
   expect(other.read("SELECT * FROM free")).toEqual([["b", ...Object.values(values)]]);
   write(other, [{ table: "free", values: { id: "b" }, deleted: true }]);
@@ -94,7 +94,7 @@ const ownedBy = (worker: string): RowWrite[] => [{ table: "owned", values: { id:
 test("a host takes back a drop that was meant for the key's former owner", () => {
   const mine = writeAlone(host, ownedBy("w"), 3000);
   write(other, ownedBy("x"), 2000);
-  write(other, other.droppedRows.dropping("x", other.workerRows.of("x")), 4000);
+  write(other, other.droppedRows.buildDropWrites("x", other.workerRows.of("x")), 4000);
   other.apply([mine]);
   write(host, rescues(), 5000);
   expect(other.read("SELECT * FROM owned")).toEqual([["m", "w"]]);
@@ -102,10 +102,10 @@ test("a host takes back a drop that was meant for the key's former owner", () =>
 
 test.each([false, true])("a late write of a removed host costs its successor no row (cleared: %s)", (isCleared) => {
   const { node } = other.owners.self;
-  write(other, other.workers.naming(node, "x"));
+  write(other, other.workers.buildNameWrites(node, "x"));
   const removal = [
-    host.orders.ordering("x", "removal", 2000, [node]),
-    host.orders.ordering("x", `clearing/${node}`, 2000, undefined),
+    host.orders.buildWrite("x", "removal", 2000, [node]),
+    host.orders.buildWrite("x", `clearing/${node}`, 2000, undefined),
   ];
   const unsent = [writeAlone(host, removal, 2000), writeAlone(host, ownedBy("w"), 3000)];
   write(other, ownedBy("x"), 4000);
@@ -117,12 +117,12 @@ test.each([false, true])("a late write of a removed host costs its successor no 
 
 test("a host takes back a drop that it gets with a restore", () => {
   write(host, ownedBy("w"));
-  writeAlone(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  writeAlone(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")), 2000);
   const [former, restored] = [new Database(hostPath), openTestDatabase(scratch.newPath(), 1, SCHEMA, { worker: "w" })];
   onTestFinished(() => [former, restored].forEach((it) => it.close()));
   restored.renew();
   restored.join(other.snapshot(undefined, 1 << 20).changes, new Map());
-  restored.droppedRows.keepFrom(former);
+  restored.droppedRows.saveCopiesFrom(former);
   expect(restored.droppedRows.nextRewrites(9).rewrites).toMatchObject([
     { write: { values: { id: "m", worker: "w" } } },
   ]);
@@ -133,7 +133,7 @@ test("dropped rows survive a restart, and are offered in batches until they are 
     host,
     IDS.map((id) => ({ table: "owned", values: { id, worker: "w" } })),
   );
-  write(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  write(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")), 2000);
   host.close();
   host = openTestDatabase(hostPath, 1, SCHEMA, { worker: "w" });
   const batches = [host.droppedRows.nextRewrites(20), host.droppedRows.nextRewrites(20)];
@@ -147,7 +147,7 @@ test("dropped rows survive a restart, and are offered in batches until they are 
 
 test("a dropped row does not overwrite a write that arrives just before it is brought back", () => {
   write(host, [{ table: "free", values: { id: "a", app: "old", worker: "w" } }]);
-  write(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  write(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")), 2000);
   const rows = rescues();
   expect(rows).toHaveLength(1);
   write(other, [{ table: "free", values: { id: "a", app: "new", worker: "x" } }], 3000);

@@ -2,7 +2,7 @@
  * Deletes ("drops") the rows of a host that the region has removed automatically, and lets the host rewrite them if it
  * turns out to be alive. For example, iad-2 is cut off for days:
  *
- * 1. Another agent deletes iad-2's rows with `dropping`. It lists them in a drop record, which outlives the tombstones.
+ * 1. Another agent deletes iad-2's rows with `buildDropWrites`. It lists them in a drop record, which outlives the tombstones.
  * 2. iad-2 reconnects. As each deletion arrives, it saves a copy of the row (a `KeptRow`).
  * 3. iad-2 calls `nextRewrites`. A row that a drop record lists comes back, but one that a user has deleted does not.
  */
@@ -47,7 +47,7 @@ export class DroppedRows {
    * Step 1, on the agent that deletes the rows. Returns one transaction's writes: a drop record, and the deletions.
    * Commit them before the next call, because only the number of the latest transaction makes the record's key unique.
    */
-  dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
+  buildDropWrites(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
     const { self, origins } = this.#context;
     const latestTransaction = origins.holding(self).head;
@@ -85,7 +85,7 @@ export class DroppedRows {
       if (decision === "forget") copiesToDiscard.push(kept);
       else if (decision !== "wait") rewrites.push({ kept, write: decision });
     }
-    this.forget(copiesToDiscard);
+    this.discardCopies(copiesToDiscard);
     return { rewrites, hasMore: this.#afterId !== BEFORE_FIRST_ID };
   }
 
@@ -93,14 +93,14 @@ export class DroppedRows {
    * Saves copies of this host's dropped rows from `former`, the database that a restore replaces. If the backup already
    * contains the drop, no deletion ever arrives here, so step 2 above cannot save the copies.
    */
-  keepFrom(former: Database): void {
+  saveCopiesFrom(former: Database): void {
     const node = readMeta(former, "node") ?? "";
     const worker = this.#workerNames.all().get(node) ?? "";
     saveFormerRows(former, this.#context, worker);
   }
 
   /** Discards the saved copies of these rows. Throws `store-busy` or `store-failed`. */
-  forget(rows: readonly KeptRow[]): void {
+  discardCopies(rows: readonly KeptRow[]): void {
     const { guard, engine } = this.#context;
     if (rows.length > 0)
       guard.write(() => engine.transactions.run("NORMAL", (db) => rows.forEach((row) => forgetKept(db, row))));

@@ -19,7 +19,7 @@ import { wasDeletedByRemoval } from "./deleted-by-removal.js";
 import { isLateWriteOfRemovedHost } from "./late-writes.js";
 import type { DropRecord } from "./row-drop-records.js";
 import type { WorkerRows } from "./worker-rows.js";
-import { writableOf } from "./writable-values.js";
+import { writableValuesByColumn } from "./writable-values.js";
 
 /** The write that brings the row back, `wait` if more changes must arrive first, or `forget` to discard the copy. */
 type Decision = RowWrite | "wait" | "forget";
@@ -103,5 +103,9 @@ export class RewritePolicy {
 }
 
 function savedValues({ tableRows, saved: { key, state } }: LostRow): RowWrite["values"] {
-  return writableOf(tableRows, decodeKey(key, key.length), decodeState(tableRows.table, state, state.length).values);
+  return writableValuesByColumn(
+    tableRows,
+    decodeKey(key, key.length),
+    decodeState(tableRows.table, state, state.length).values,
+  );
 }

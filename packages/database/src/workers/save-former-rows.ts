@@ -10,7 +10,7 @@
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { DatabaseContext } from "../engine.js";
-import { keep } from "../rows/kept-rows.js";
+import { keepRowCopy } from "../rows/kept-rows.js";
 import { encodeKey } from "../rows/row-codec.js";
 import { encodeState } from "../rows/state-codec.js";
 import type { TableRows } from "../rows/rows.js";
@@ -28,7 +28,7 @@ export function saveFormerRows(former: Database, restored: DatabaseContext, work
       const key = encodeKey(values.splice(0, table.key.length));
       const record = records.findLast(({ hashes }) => hashes.has(hashKey(table.name, key)));
       if (record === undefined) continue;
-      keep(restoredDb, {
+      keepRowCopy(restoredDb, {
         table: table.name,
         key,
         epoch: 0, // The count of the row's owner changes, which has no effect on copies from a replaced database.

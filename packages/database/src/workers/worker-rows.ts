@@ -14,7 +14,7 @@ import type { StoredRow, TableRows } from "../rows/rows.js";
 import type { WorkerOrders } from "../tables/orders.js";
 import type { Workers } from "../tables/workers.js";
 import { findRowsOfWorker, type FoundRow, hasRowChangedAfter } from "./worker-tables.js";
-import { writableOf } from "./writable-values.js";
+import { writableValuesByColumn } from "./writable-values.js";
 
 export interface WorkerRow extends Pick<FoundRow, "table" | "key" | "keyValues" | "hlc"> {
   /** The node ids, normally one, of the host that the row belongs to. Empty if no agent has ever had the name. */
@@ -79,20 +79,20 @@ export class WorkerRows {
    * Returns a write with which this host takes over a predecessor's row, or undefined if the row is gone. It writes the
    * same values again, which makes this host the row's last writer. `unlessAfter` skips a row that has changed since.
    */
-  rewriting({ table, keyValues, hlc }: WorkerRow): RowWrite | undefined {
+  buildTakeoverWrite({ table, keyValues, hlc }: WorkerRow): RowWrite | undefined {
     const tableRows = this.#context.engine.rows.get(table);
     const row = this.#context.guard.read(() => tableRows?.read(keyValues, encodeKey(keyValues)));
     if (tableRows === undefined || row === undefined) return undefined;
-    return { table, values: writableOf(tableRows, keyValues, row.values), unlessAfter: hlc };
+    return { table, values: writableValuesByColumn(tableRows, keyValues, row.values), unlessAfter: hlc };
   }
 
   /**
    * Whether the row's last change is newer than every write received from other agents. No such writes arrive while
    * this agent is isolated, so this finds the rows that it changed during its isolation, even after a restart.
    */
-  wasWrittenAlone(primaryKey: string): boolean {
+  wasChangedWhileIsolated(primaryKey: string): boolean {
     const exceptNode = this.#context.owners.self.node;
-    const lastWriteByOthers = this.#context.origins.highWater(exceptNode);
+    const lastWriteByOthers = this.#context.origins.latestTimestamp(exceptNode);
     return hasRowChangedAfter(this.#context, primaryKey, lastWriteByOthers);
   }
 }

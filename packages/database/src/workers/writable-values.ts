@@ -3,7 +3,7 @@ import type { RowWrite, SqlValue } from "@patina/base";
 import type { TableRows } from "../rows/rows.js";
 
 /** Returns the values by column name. It omits the columns that have left the schema, which cannot be written. */
-export function writableOf(
+export function writableValuesByColumn(
   { table }: TableRows,
   key: readonly SqlValue[],
   values: readonly SqlValue[],

@@ -12,7 +12,7 @@ import { claimForOther, claimOf } from "./row-permissions.js";
 export interface RowRules {
   readonly owners: Owners;
   /** The machines that have moved to another region. */
-  readonly moves: Pick<MoveNotes, "assertHere">;
+  readonly moves: Pick<MoveNotes, "assertNotMovedAway">;
   /** The columns that have been dropped from the schema. */
   readonly dropped: DroppedNames;
 }
@@ -24,8 +24,8 @@ export function authorizeRow(rules: RowRules, db: Database, row: PendingRow, wal
   const claim = claimOf(row, owners.self.worker);
   // A machine that has moved to another region must not be recreated here, unless this worker claims it for itself.
   const needsMoveCheck = isCreation(row) && claim !== "for-this-worker";
-  if (needsMoveCheck) moves.assertHere(tableRows.table.name, key, tableRows.appOf(key, values) ?? "", wallMs);
-  const withoutDroppedColumns = dropped.removeFrom(row);
+  if (needsMoveCheck) moves.assertNotMovedAway(tableRows.table.name, key, tableRows.appOf(key, values) ?? "", wallMs);
+  const withoutDroppedColumns = dropped.cleanLocalWrite(row);
   // Both calls below enforce the ownership rules, and add any change of owner to the row's metadata.
   if (claim === "for-other-worker") return claimForOther(owners, db, withoutDroppedColumns);
   return owners.authorize(db, withoutDroppedColumns);

@@ -5,7 +5,7 @@
  * TEMP triggers report each touched key. Such triggers belong to one connection, so they do not slow down object writes
  * and replicated changes, which use another connection.
  *
- * Call `start`, then `watch` with each statement's table before running the statement, and finally `take`.
+ * Call `start`, then `ensureTriggers` with each statement's table before running the statement, and finally `take`.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -47,7 +47,7 @@ export class Capture {
    * Ensures that a table has its triggers. Call it before each statement. Triggers are created on demand, because
    * creating them for a thousand tables would take seconds at every start and schema change.
    */
-  watch(table: Table): void {
+  ensureTriggers(table: Table): void {
     if (this.#confirmedTables.has(table)) return;
     // The triggers are created inside the user's transaction, so a rollback removes them again. Until `confirmTriggers`
     // has found them committed, check before each statement that they still exist.
@@ -64,8 +64,8 @@ export class Capture {
   }
 
   /** Recreates the triggers that a rollback has removed, so that later transactions can reuse them. */
-  restore(): void {
-    for (const table of this.#unconfirmedTables) this.watch(table);
+  recreateRolledBackTriggers(): void {
+    for (const table of this.#unconfirmedTables) this.ensureTriggers(table);
     this.confirmTriggers();
   }
 

@@ -47,7 +47,7 @@ export class CapturedWrites {
   }
 
   /** Call it before a transaction begins. */
-  prepare(): void {
+  confirmTriggers(): void {
     this.#capture.confirmTriggers();
   }
 
@@ -74,7 +74,7 @@ export class CapturedWrites {
   #runStatement(statement: Statement, counter: WriteCounter | undefined): number {
     counter?.beginStatement(statement);
     const { compiled, table, checkPlan } = this.#statements.get(statement, counter);
-    this.#capture.watch(table);
+    this.#capture.ensureTriggers(table);
     for (const value of Object.values(statement.params)) assertUnicode(value, "a parameter");
     const values = bindable(statement);
     // For a statement with a budget, this throws if SQLite's plan would do work that cannot be counted.

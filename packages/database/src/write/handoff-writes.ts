@@ -7,7 +7,7 @@ import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { tableNamed } from "./object.js";
 import type { Owners } from "../owners/ownership.js";
-import { unknownColumnsLeft, type PendingRow } from "../rows/pending-row.js";
+import { unreplacedUnknownColumns, type PendingRow } from "../rows/pending-row.js";
 import { encodeKey, rowId } from "../rows/row-codec.js";
 import { encodeState } from "../rows/state-codec.js";
 import { changedColumns, type TableRows } from "../rows/rows.js";
@@ -24,7 +24,11 @@ export class HandoffWrites {
    * The rows that the hand-overs change. Throws `row-absent`, `table-unknown`, or `bad-request` for a table without
    * owners or an invalid key.
    */
-  *pending(db: Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
+  *prepareRows(
+    db: Database,
+    handoffs: readonly Handoff[],
+    tables: ReadonlyMap<string, TableRows>,
+  ): Generator<PendingRow> {
     const changedRowIds = new Set<string>();
     for (const handoff of handoffs) {
       const rows = tableWithOwners(handoff, tables);
@@ -65,7 +69,7 @@ export class HandoffWrites {
     if (update.length === 0 && !isContested) return undefined;
 
     // The row may also have values of columns that this agent's schema lacks.
-    const unknownColumns = unknownColumnsLeft(table, values, current.unknownColumns);
+    const unknownColumns = unreplacedUnknownColumns(table, values, current.unknownColumns);
     const app = rows.appOf(key, current.values);
     return {
       rows,

@@ -37,12 +37,12 @@ export class LocalWriter {
     const { origins, self, captured, plain, limits } = this.#parts;
     const hasUserSql = writes.some(({ kind }) => kind === "statements");
     const connection = hasUserSql ? captured : plain;
-    // `prepare` notes which triggers are committed, which can only be checked outside a transaction.
-    if (hasUserSql) this.#parts.statements.prepare();
+    // `confirmTriggers` notes which triggers are committed, which can only be checked outside a transaction.
+    if (hasUserSql) this.#parts.statements.confirmTriggers();
     const work = (db: Database): WriteOutcome[] => {
-      // Rows name their writer (origin) by a local number, which `indexOf` assigns on first use. Assign this agent's
+      // Rows name their writer (origin) by a local number, which `getOrAssignIndex` assigns on first use. Assign this agent's
       // number before any savepoint, so that a failed write cannot roll the number back.
-      origins.indexOf(self, db);
+      origins.getOrAssignIndex(self, db);
       return writes.map((write) => this.#runInSavepoint(connection, write, wallMs));
     };
     // If no write is likely to fail, run optimistically: `inSavepoint` then creates no savepoints. If a write does

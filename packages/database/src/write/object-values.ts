@@ -4,7 +4,7 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Origins } from "../log/origins.js";
-import { isUnchanged, type PendingRow, unknownColumnsLeft } from "../rows/pending-row.js";
+import { isUnchanged, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
 import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
 import { changedColumns, type StoredRow } from "../rows/rows.js";
 import { encodeState } from "../rows/state-codec.js";
@@ -48,7 +48,7 @@ export function stageValues(
   // clock, read it back, and compare it with the old hash.
   rows.upsert(key, wantedValues, oldClock ?? UNSTAMPED);
   const written = must(rows.read(key, keyBytes), "a row just written");
-  const unknownColumns = unknownColumnsLeft(table, written.values, written.unknownColumns);
+  const unknownColumns = unreplacedUnknownColumns(table, written.values, written.unknownColumns);
   const state = encodeState(table, written.values, unknownColumns);
   const hasSameHash = oldClock !== undefined && isUnchanged(origins, table, keyBytes, oldClock, state);
   if (hasSameHash && !evenIfUnchanged) return undefined;
@@ -64,7 +64,7 @@ function compareInMemory(
   if (current === undefined) return { state: encodeState(table, values), values, unknownColumns: [], todo: "insert" };
   const update = changedColumns(current.values, values);
   if (update.length === 0 && !evenIfUnchanged) return undefined;
-  const unknownColumns = unknownColumnsLeft(table, values, current.unknownColumns);
+  const unknownColumns = unreplacedUnknownColumns(table, values, current.unknownColumns);
   return { state: encodeState(table, values, unknownColumns), values, unknownColumns, todo: { update } };
 }
 

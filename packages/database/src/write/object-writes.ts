@@ -38,7 +38,7 @@ export class ObjectWrites {
    * Yields the rows whose values or explicit timestamps change. Throws `sql-error` or `bad-request` for an object that
    * does not fit its table.
    */
-  *pending(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
+  *prepareRows(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
     for (const target of targetsOf(writes, tables)) {
       const row = this.#prepareRow(target);
       if (row !== undefined) yield row;

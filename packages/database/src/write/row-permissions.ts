@@ -30,7 +30,7 @@ export function claimForOther(owners: Owners, db: Database, row: PendingRow): Pe
 }
 
 /** Enforces a token's restriction to certain apps. Each row must match both before and after the write. */
-export function checkApps(pending: readonly PendingRow[], patterns: readonly string[]): void {
+export function assertAppsAllowed(pending: readonly PendingRow[], patterns: readonly string[]): void {
   for (const { rows, key, values, before, appBefore } of pending) {
     const isAllowedBefore = before === undefined || matchesApp(patterns, appBefore);
     const isAllowedAfter = values === undefined || matchesApp(patterns, rows.appOf(key, values));

@@ -10,7 +10,7 @@ import type { PendingRow } from "../rows/pending-row.js";
  * Collects the changed rows, and stops at the first row that exceeds a limit, so that no work is spent on the rest.
  * Throws `transaction-too-large` or `row-too-large`.
  */
-export function withinLimits(changed: Iterable<PendingRow>, limits: DatabaseLimits): PendingRow[] {
+export function collectWithinLimits(changed: Iterable<PendingRow>, limits: DatabaseLimits): PendingRow[] {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   const pending: PendingRow[] = [];
   let bytes = 0;
@@ -23,7 +23,7 @@ export function withinLimits(changed: Iterable<PendingRow>, limits: DatabaseLimi
   return pending;
 }
 
-/** Checks a complete list of rows, so its errors can state the exact size. Throws the same codes as `withinLimits`. */
+/** Checks a complete list of rows, so its errors can state the exact size. Throws the same codes as `collectWithinLimits`. */
 export function checkLimits(pending: readonly PendingRow[], limits: DatabaseLimits): void {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   if (pending.length > transactionRowsMax)

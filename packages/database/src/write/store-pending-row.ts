@@ -12,11 +12,11 @@ export function storeValues({ rows, key, todo }: PendingRow, values: readonly Sq
   const listsChangedColumns = typeof todo === "object";
   if (listsChangedColumns) rows.update(key, todo.update, values, clock);
   else if (todo === "insert") rows.upsert(key, values, clock);
-  else rows.stamp(key, clock); // Sets only the metadata.
+  else rows.setClock(key, clock); // Sets only the metadata.
 }
 
 export function storeDeletion({ rows, key, keyBytes, todo, appBefore }: PendingRow, clock: Clock): void {
   if (todo === "delete") rows.delete(key);
-  rows.clearUnknown(keyBytes); // Data that the schema has no place for is kept outside the table.
+  rows.resetUnknownData(keyBytes); // Data that the schema has no place for is kept outside the table.
   rows.putTombstone(keyBytes, clock, appBefore);
 }

@@ -7,7 +7,7 @@
  */
 import { must } from "@patina/base";
 import type { Origins } from "../log/origins.js";
-import { unknownColumnsLeft, isUnchanged, type NeedsStamp, type PendingRow } from "../rows/pending-row.js";
+import { unreplacedUnknownColumns, isUnchanged, type NeedsStamp, type PendingRow } from "../rows/pending-row.js";
 import { encodeState } from "../rows/state-codec.js";
 import type { StoredRow, TableRows } from "../rows/rows.js";
 import { restoreHiddenColumns } from "./restore-hidden-columns.js";
@@ -48,8 +48,8 @@ export class TouchedRowReader {
 
     // A peer with another schema may have sent values that do not fit this table (`unknownColumns`). Each such value
     // stays with the row, unless the SQL has set the column of the same name.
-    const unknownColumns = unknownColumnsLeft(storage.table, values, rowNow.unknownColumns);
-    storage.assertText(key, values); // Throws if the SQL has stored invalid UTF-8.
+    const unknownColumns = unreplacedUnknownColumns(storage.table, values, rowNow.unknownColumns);
+    storage.assertValidUtf8(key, values); // Throws if the SQL has stored invalid UTF-8.
     const encodedValues = encodeState(storage.table, values, unknownColumns);
 
     const oldClock = oldMetadata?.clock;
@@ -57,7 +57,7 @@ export class TouchedRowReader {
     if (hasSameHash && !this.#needsStamp(storage, key, { values, clock: oldClock })) {
       // There is nothing to replicate. If a REPLACE or a change of key has overwritten the clock, write it back.
       const hasLostClock = rowNow.clock?.hash !== oldClock.hash;
-      if (hasLostClock) storage.stamp(key, oldClock);
+      if (hasLostClock) storage.setClock(key, oldClock);
       return undefined;
     }
     return pendingRow(storage, touched, oldMetadata, { state: encodedValues, values, unknownColumns });

@@ -5,7 +5,7 @@
  */
 import type { Database } from "@patina/sqlite";
 import type { NeedsStamp } from "../rows/pending-row.js";
-import { rowsOf } from "../rows/rows.js";
+import { createTableAccessors } from "../rows/rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { foldName } from "../sql/tokens.js";
@@ -45,7 +45,7 @@ export function createTrialRecorder(db: Database, includesUnchangedRow: NeedsSta
   // Replicated columns and rows that do not fit the schema are stored separately. The agent may receive such data
   // between two trials, so it is looked up for every table, and not only for those that have some now.
   const dataOutsideSchema = { columns: new UnknownColumns(db, tableNames), rows: new UnknownRows(db, tableNames) };
-  const rowsByTable = rowsOf(db, userTables, dataOutsideSchema);
+  const rowsByTable = createTableAccessors(db, userTables, dataOutsideSchema);
 
   const executor = new CapturedWrites(triggers, statementCache, origins, rowsByTable, includesUnchangedRow);
   return { triggers, executor };

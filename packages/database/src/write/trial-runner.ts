@@ -58,7 +58,7 @@ export class TrialRunner {
       if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
       // The first trial on a table creates the triggers that record its changed rows. The rollback has removed those
       // triggers too, so recreate them for later trials.
-      triggers.restore();
+      triggers.recreateRolledBackTriggers();
     }
   }
 

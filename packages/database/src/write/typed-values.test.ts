@@ -2,7 +2,7 @@
 import type { SqlValue, Write } from "@patina/base";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { columnValue } from "../tables/column-value.js";
+import { convertToColumnType } from "../tables/column-value.js";
 import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const scratch = new Scratch("typed");
@@ -95,7 +95,7 @@ test("every floating-point number is accepted, with however many digits a progra
   fc.assert(
     fc.property(reals, (real) => {
       for (const text of [String(real), real.toPrecision(17), real.toExponential(18)]) {
-        expect(columnValue({ name: "r", kind: "real" }, text)).toBe(real);
+        expect(convertToColumnType({ name: "r", kind: "real" }, text)).toBe(real);
       }
     }),
   );

@@ -1,5 +1,5 @@
 /**
- * Validates and converts the values in a user's write according to their columns' types, using `columnValue`. This must
+ * Validates and converts the values in a user's write according to their columns' types, using `convertToColumnType`. This must
  * happen before SQLite's own conversion, after which a trigger could no longer tell 007 from 7. Objects are converted
  * directly, and SQL statements are rewritten to pass each stored value through a function:
  *
@@ -9,7 +9,7 @@ import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { assignmentsOf } from "../sql/assignments.js";
 import { foldName, type Token, tokenize } from "../sql/tokens.js";
-import { columnValue, type TypedColumn } from "../tables/column-value.js";
+import { convertToColumnType, type TypedColumn } from "../tables/column-value.js";
 import type { Table } from "../tables/layout.js";
 import { columnUnknown } from "./object.js";
 
@@ -26,7 +26,7 @@ export function typedRow(write: RowWrite, table: Table): RowWrite {
         details: { field: name },
       });
     }
-    values[column.name] = write.deleted === true ? keyToDelete(column, value) : columnValue(column, value);
+    values[column.name] = write.deleted === true ? keyToDelete(column, value) : convertToColumnType(column, value);
   }
   return { ...write, values };
 }
@@ -34,7 +34,7 @@ export function typedRow(write: RowWrite, table: Table): RowWrite {
 /** Accepts an invalid key in a deletion, because SQL may have stored such a key, and its row must remain deletable. */
 function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
   try {
-    return columnValue(column, value);
+    return convertToColumnType(column, value);
   } catch {
     return value;
   }
@@ -51,7 +51,7 @@ export class TypedStatements {
 
   constructor(db: Database) {
     const convert = (index: unknown, value: unknown): SqlValue =>
-      columnValue(must(this.#columns[Number(index)], "a column"), value as SqlValue);
+      convertToColumnType(must(this.#columns[Number(index)], "a column"), value as SqlValue);
     db.function(VALUE, { safeIntegers: true }, convert);
     db.function(RESULT, { safeIntegers: true }, (index, value) =>
       typeof value === "string" ? convert(index, value) : value,

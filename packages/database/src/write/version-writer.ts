@@ -41,7 +41,7 @@ export class VersionWriter {
     const { origins, owners, clock, self, log } = this.#parts;
     const version = origins.holding(self).head + 1;
     const hlc = clock.tick(wallMs);
-    const originIndex = origins.indexOf(self, db);
+    const originIndex = origins.getOrAssignIndex(self, db);
     const stamp = { origin: self, originIndex, version, hlc };
 
     const hashes = pending.map((row) => writeRow(row, stamp));
@@ -51,7 +51,7 @@ export class VersionWriter {
 
     // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
     this.#updateDigestAndRowCount(pending, hashes);
-    origins.hold(self, Ranges.of(version, version), hlc, db);
+    origins.markHeld(self, Ranges.of(version, version), hlc, db);
     // Encoding the rows now saves reading them again when they are sent.
     const body = encodeRows(pending, hlc);
     const chain = this.#extendHashChain(db, version, hlc, body);
@@ -80,9 +80,9 @@ export class VersionWriter {
    */
   #extendHashChain(db: Database, version: number, hlc: Hlc, body: Uint8Array): bigint | undefined {
     const { origins, self } = this.#parts;
-    const previousLink = origins.link(self);
+    const previousLink = origins.latestHashLink(self);
     const link = previousLink && nextLink(previousLink, { version, hlc, body });
-    origins.setLink(self, link); // The next write continues from here.
+    origins.setLatestHashLink(self, link); // The next write continues from here.
     if (link === undefined) return undefined;
     noteLink(db, link); // Recent links are kept for comparison with those of peers.
     return link.chain;

@@ -36,7 +36,9 @@ function open(path = scratch.newPath()): ReplicatedDatabase {
 
 /** Undefined if the transaction has to run in a process. */
 function counted(database: ReplicatedDatabase, statements: readonly Statement[]): WriteOutcome | undefined {
-  const outcome = database.isCountable(statements) ? commit(database, statements, { isLate: () => false }) : undefined;
+  const outcome = database.canRunOnMainThread(statements)
+    ? commit(database, statements, { isLate: () => false })
+    : undefined;
   return outcome?.ok === false && outcome.error.code === "sql-deadline" ? undefined : outcome;
 }
 

@@ -78,7 +78,7 @@ export class WriteCounter {
   /** Throws `sql-deadline` for a statement whose cost cannot be counted. */
   beginStatement(statement: Statement): void {
     this.#visits = 0;
-    this.#copies = this.#cheap.copiesOf(statement);
+    this.#copies = this.#cheap.maxValueCopies(statement);
     this.#statementBytes = sizeOf(statement);
     if (this.#copies === Infinity) throw tooCostly("has a cost that cannot be counted");
   }

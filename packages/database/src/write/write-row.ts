@@ -38,9 +38,9 @@ export function writeRow(row: PendingRow, stamp: WriteStamp): bigint {
   const hash = rowHash(tableRows.table.name, keyBytes, { epoch, hlc, origin, version }, encodedValues);
   storeValues(row, values, { epoch, hlc, origin: originIndex, version, hash });
   // Side tables hold the row's "unknown" values, which a peer with another schema sent and which fit no column here.
-  // `clearUnknown` removes all of them except `valuesToKeep`.
+  // `resetUnknownData` removes all of them except `valuesToKeep`.
   const valuesToKeep = row.unknownColumns;
-  tableRows.clearUnknown(keyBytes, valuesToKeep);
+  tableRows.resetUnknownData(keyBytes, valuesToKeep);
   recordIfAppChanged(row, hlc);
   if (row.hasTombstone) tableRows.dropTombstone(keyBytes);
   return hash;
@@ -55,5 +55,5 @@ function recordIfAppChanged(row: PendingRow, hlc: Hlc): void {
   // If the row was deleted and is now recreated, only its tombstone names the old app.
   const isRecreated = row.hasTombstone && tableRows.table.appColumn !== undefined;
   const oldApp = isRecreated ? tableRows.tombstone(keyBytes)?.app : row.appBefore;
-  tableRows.noteAppLeft(oldApp, tableRows.appOf(key, values), hlc); // Does nothing if both apps are the same.
+  tableRows.recordIfRowLeftApp(oldApp, tableRows.appOf(key, values), hlc); // Does nothing if both apps are the same.
 }

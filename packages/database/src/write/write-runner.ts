@@ -13,8 +13,8 @@ import type { CapturedWrites } from "./captured-writes.js";
 import type { HandoffWrites } from "./handoff-writes.js";
 import { versionTag } from "./object.js";
 import type { ObjectWrites } from "./object-writes.js";
-import { checkApps } from "./row-permissions.js";
-import { checkLimits, withinLimits } from "./size-limits.js";
+import { assertAppsAllowed } from "./row-permissions.js";
+import { checkLimits, collectWithinLimits } from "./size-limits.js";
 import { VersionWriter, type VersionWriterParts } from "./version-writer.js";
 import type { WriteCounter } from "./write-counter.js";
 
@@ -52,7 +52,7 @@ export class WriteRunner {
       return this.#checkAndStore(db, pending, rowsAffected, wallMs);
     }
     if (write.kind === "handoffs") {
-      const pending = withinLimits(handoffs.pending(db, write.handoffs, tables), limits);
+      const pending = collectWithinLimits(handoffs.prepareRows(db, write.handoffs, tables), limits);
       return this.#checkAndStore(db, pending, [pending.length], wallMs);
     }
     return this.#writeObjects(db, tables, write, wallMs);
@@ -61,8 +61,8 @@ export class WriteRunner {
   #writeObjects(db: Database, tables: Tables, write: ObjectsWrite, wallMs: number): WriteOutcome {
     const { objects, limits } = this.#parts;
     const { rows: givenObjects, apps: appsAllowedByToken } = write;
-    const pending = withinLimits(objects.pending(givenObjects, tables), limits);
-    if (appsAllowedByToken !== undefined) checkApps(pending, appsAllowedByToken);
+    const pending = collectWithinLimits(objects.prepareRows(givenObjects, tables), limits);
+    if (appsAllowedByToken !== undefined) assertAppsAllowed(pending, appsAllowedByToken);
     const outcome = this.#checkAndStore(db, pending, [pending.length], wallMs);
     if (!outcome.ok) return outcome;
 

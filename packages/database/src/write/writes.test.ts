@@ -316,10 +316,10 @@ describe("versions read back", () => {
     sql(a, ["INSERT INTO t VALUES ('1', 'web', 1), ('2', 'web', 2)"]);
     sql(a, ["DELETE FROM t WHERE id = '2'"]);
     const [b, c] = [joiner(a, schema), joiner(joiner(a, schema), schema)];
-    expect(a.apps.highWater("t", "web")).toBeGreaterThan(0n);
-    expect([b.apps.highWater("t", "web"), c.apps.highWater("t", "web")]).toEqual([
-      a.apps.highWater("t", "web"),
-      a.apps.highWater("t", "web"),
+    expect(a.apps.latestTimestamp("t", "web")).toBeGreaterThan(0n);
+    expect([b.apps.latestTimestamp("t", "web"), c.apps.latestTimestamp("t", "web")]).toEqual([
+      a.apps.latestTimestamp("t", "web"),
+      a.apps.latestTimestamp("t", "web"),
     ]);
   });
 
@@ -329,6 +329,6 @@ describe("versions read back", () => {
     const gone = put(a, row({ app: "web", id: "1" }, { deleted: true }));
     const apps = [born, gone].map((it) => (it.ok ? it.rows.map(({ appBefore, app }) => [appBefore, app]) : []));
     expect(apps).toEqual([[[undefined, "web"]], [["web", undefined]]]);
-    expect(a.apps.highWater("t", "web")).toBe(changeOf(gone)?.hlc);
+    expect(a.apps.latestTimestamp("t", "web")).toBe(changeOf(gone)?.hlc);
   });
 });

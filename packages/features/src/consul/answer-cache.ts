@@ -29,7 +29,7 @@ export interface Question {
   /** The requested service as the client spelt it, or undefined if the response depends on all apps. */
   readonly service: string | undefined;
   /** Throws if the catalog knows too little for an answer. `app` is the service in the catalog's spelling. */
-  readonly check: (app: string | undefined) => void;
+  readonly assertAnswerable: (app: string | undefined) => void;
   readonly compute: (app: string | undefined) => unknown;
 }
 

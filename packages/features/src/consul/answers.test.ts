@@ -13,7 +13,7 @@ test("a lone caller may have all waiting queries, and its oldest is answered ear
   const wait = async (share: string): Promise<void> => {
     const gone = new AbortController();
     clients.push(gone);
-    return answers.waitOut(600_000, { share, gone: gone.signal });
+    return answers.waitUntilTimeout(600_000, { share, gone: gone.signal });
   };
   const clients: AbortController[] = [];
   const [oldest, ...others] = Array.from({ length: defaultConsulLimits.waitingMax }, async () => wait("greedy"));

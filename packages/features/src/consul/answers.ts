@@ -1,5 +1,5 @@
 /**
- * Answers the read requests of the Consul-compatible API, either at once (`now`) or as a blocking query (`after`). In a
+ * Answers the read requests of the Consul-compatible API, either at once (`current`) or as a blocking query (`blockingQuery`). In a
  * blocking query, a client sends the index of its last response, and waits until the response changes or time runs out.
  *
  * Responses are computed from the catalog, the agent's in-memory list of machines, and are cached. A query for `web`
@@ -27,13 +27,13 @@ export class Answers {
     this.#catalog = catalog;
     this.#monotonicMs = monotonicMs;
     this.#cache = new AnswerCache(catalog, monotonicMs);
-    catalog.follow((app) => {
+    catalog.onAppChanged((app) => {
       this.#changes.emit(changeEvent(app));
       this.#changes.emit(ANY_APP);
     });
   }
 
-  now(question: Question): Answer {
+  current(question: Question): Answer {
     return this.#current(question);
   }
 
@@ -41,7 +41,7 @@ export class Answers {
    * Runs a blocking query. Returns at once if the client's index is older than the current one. Otherwise it waits for
    * the next change, even if the client's index is higher, as it can be if it came from another router.
    */
-  async after(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
+  async blockingQuery(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
     let answer = this.#current(question);
     const initialIndex = answer.index;
     if (index < initialIndex) return answer;
@@ -56,7 +56,7 @@ export class Answers {
   }
 
   /** Waits until the timeout, for a blocking query whose response never changes. */
-  async waitOut(waitMs: number, waiter: Waiter): Promise<void> {
+  async waitUntilTimeout(waitMs: number, waiter: Waiter): Promise<void> {
     await this.#waiting.run(waitMs, waiter, async (waitEnded) => once(waitEnded, "abort"));
   }
 
@@ -75,7 +75,7 @@ export class Answers {
 
   #current(question: Question): CachedAnswer {
     const app = this.appOf(question);
-    question.check(app);
+    question.assertAnswerable(app);
     return this.#cache.get(question, app);
   }
 

@@ -3,22 +3,30 @@
  * discover Patina's apps. Each lookup route has a _view_, a function that turns the matching machines into its
  * response.
  */
-import { assertOwnApp, type Lease } from "@patina/api";
+import { assertMayAccessApp, type AdmittedRequest } from "@patina/api";
 import { matchesApp } from "@patina/base";
-import { addIdentityRoutes, consulApp, ConsulError, json, jsonText, registered, route } from "@patina/consul-protocol";
+import {
+  addIdentityRoutes,
+  consulApp,
+  ConsulError,
+  json,
+  jsonText,
+  consulServiceFields,
+  route,
+} from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
 import type { Answer } from "./answer-cache.js";
 import { registrationOf } from "./documents.js";
 import { addEmptyRoutes } from "./empty-routes.js";
 import { parseQuery } from "./query.js";
-import { appToAuthorise, type CatalogApi, headersOf, questionOf, select } from "./questions.js";
+import { appToAuthorise, type CatalogApi, headersOf, questionOf, selectMachines } from "./questions.js";
 import { ALL_APPS_VIEWS, byId, filtered, SINGLE_APP_VIEWS, type View } from "./views.js";
 import type { Waiter } from "./waiting-queries.js";
 
 /** The key under which a request's context holds its authenticated caller. */
 const ADMITTED = "patina-admitted";
 
-export type Admitted = Pick<Lease, "caller" | "share">;
+export type Admitted = Pick<AdmittedRequest, "caller" | "share">;
 
 const admittedOf = (c: Context): Admitted => c.get(ADMITTED) as Admitted;
 /** Describes a blocking query's client. `share` limits each caller's waiting queries; `gone` signals a disconnect. */
@@ -33,8 +41,11 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
   route(routes, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
   route(routes, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));
-    const localInstances = select(catalog, query, undefined).filter(({ worker }) => worker === self.node);
-    const services = localInstances.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
+    const localInstances = selectMachines(catalog, query, undefined).filter(({ worker }) => worker === self.node);
+    const services = localInstances.map((it) => ({
+      ...consulServiceFields(registrationOf(it)),
+      Datacenter: it.region,
+    }));
     return json(c, byId(filtered(services, query)));
   });
   for (const [path, view] of Object.entries(ALL_APPS_VIEWS))
@@ -57,9 +68,9 @@ async function answer(api: CatalogApi, c: Context, view: View, service?: string)
   const lookup = questionOf(api, view, query, c.req.param("name") ?? "", service);
   await api.untilLoaded();
   // Subscribe to the app, and wait if newer data for the app is about to arrive.
-  await api.follow(lookup);
+  await api.subscribeAndCatchUp(lookup);
   // A blocking query waits here for a result that is newer than the client's index.
-  const result = await cache.after(lookup, query.index, query.waitMs, waiterOf(c));
+  const result = await cache.blockingQuery(lookup, query.index, query.waitMs, waiterOf(c));
   if (service !== undefined) assertStillPermitted(api, admittedOf(c), service, result);
   const ageMs = catalog.ageMs(cache.appOf(lookup));
   return jsonText(c, result.text, headersOf(query, result.index, ageMs));
@@ -80,5 +91,5 @@ function assertStillPermitted(
   if (isCoveredByToken) return;
   // An empty list reveals no machines of `Web`, so the caller needs only the permission for a new lookup of `web`.
   const isEmptyList = result.text === "[]";
-  assertOwnApp(caller, isEmptyList ? appToAuthorise(catalog, requestedName) : result.app);
+  assertMayAccessApp(caller, isEmptyList ? appToAuthorise(catalog, requestedName) : result.app);
 }

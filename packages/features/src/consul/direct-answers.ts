@@ -44,10 +44,10 @@ export class DirectAnswers {
   /** Returns the response, or undefined if the request needs the normal routes. Throws what those routes would. */
   answer(url: string): DirectAnswer | undefined {
     const parsed = this.#parsedRequests.get(url) ?? this.#parse(url);
-    // `follow` subscribes to the service. It returns a promise if data must be awaited, which the fast path cannot do.
-    if (parsed === undefined || this.#api.follow(parsed.question) !== undefined) return undefined;
+    // `subscribeAndCatchUp` subscribes to the service. It returns a promise if data must be awaited, which the fast path cannot do.
+    if (parsed === undefined || this.#api.subscribeAndCatchUp(parsed.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
-    const { text, bytes, index } = answers.now(parsed.question);
+    const { text, bytes, index } = answers.current(parsed.question);
     const ageMs = catalog.ageMs(answers.appOf(parsed.question));
     if (parsed.head?.index !== index || parsed.head.ageMs !== ageMs) {
       const headers = Object.entries({ ...USUAL_HEADERS, ...headersOf(parsed.query, index, ageMs) }).flat();

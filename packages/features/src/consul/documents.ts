@@ -4,7 +4,14 @@
  * fields that mean nothing in Patina.
  */
 import { hash32 } from "@patina/base";
-import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
+import {
+  checkOf,
+  INDEXES,
+  nodeId,
+  consulServiceFields,
+  type Service,
+  taggedAddressesFor,
+} from "@patina/consul-protocol";
 import {
   formatAddress,
   isIpv4,
@@ -38,9 +45,9 @@ export function nodeOf(instance: NodeFacts) {
   const { region, nodeHost: host = instance.host } = instance;
   const name = nodeName(instance);
   // Clients expect entries such as `lan_ipv4`, which need an IP address. If the worker has only a host name, use the
-  // machine's address. For an IPv4 address, `tagged(ip, ip)` gives `{ lan_ipv4: ip, wan_ipv4: ip }`.
+  // machine's address. For an IPv4 address, `taggedAddressesFor(ip, ip)` gives `{ lan_ipv4: ip, wan_ipv4: ip }`.
   const ip = isIpv4(host) || isIpv6(host) ? host : instance.host;
-  const TaggedAddresses = { lan: host, wan: host, ...tagged(ip, ip) };
+  const TaggedAddresses = { lan: host, wan: host, ...taggedAddressesFor(ip, ip) };
   return {
     ID: nodeId(region, name),
     Node: name,
@@ -59,7 +66,7 @@ export function registrationOf(instance: Instance): Omit<Service, "checks"> {
 
 export function serviceOf(instance: Instance) {
   return {
-    ...registered(registrationOf(instance), weightOf(instance.row)),
+    ...consulServiceFields(registrationOf(instance), weightOf(instance.row)),
     Proxy: { Mode: "", MeshGateway: {}, Expose: {} },
     Connect: {},
     PeerName: "",
@@ -86,8 +93,8 @@ export function catalogEntryOf(instance: Instance): object {
  * check is `warning` instead of `critical`, so that proxies still use the machine.
  */
 export function healthEntryOf(instance: Instance): object {
-  const worker = workerCheck(instance);
-  const state = stateCheck(instance);
+  const worker = nodeCheckOf(instance);
+  const state = serviceCheckOf(instance);
   const Checks =
     instance.isUsed && instance.reason === "worker-down"
       ? [{ ...worker, Status: "warning", Output: "All workers of this app are down" }, state]
@@ -105,7 +112,7 @@ function affectsOnlyService(
 }
 
 /** Builds the node's `serfHealth` check, which says whether the worker is in service. */
-export function workerCheck(instance: NodeFacts) {
+export function nodeCheckOf(instance: NodeFacts) {
   const { reason } = instance;
   const isNodeHealthy = reason === undefined || affectsOnlyService(reason);
   if (isNodeHealthy) return serfCheck(instance, "passing", "Agent alive and reachable");
@@ -118,7 +125,7 @@ function serfCheck(node: NodeFacts, status: "passing" | "critical", Output: stri
 }
 
 /** Builds the service's check, which reports the health of the machine itself. */
-export function stateCheck(instance: Instance) {
+export function serviceCheckOf(instance: Instance) {
   const { reason, check: checkMessage } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
   const check = checkOf(nodeName(instance), `service:${service.id}`, serviceStatus(instance), service);

@@ -34,7 +34,7 @@ const ITEMS = ["/v1/config/:kind/:name", "/v1/coordinate/node/:name{.+}"];
 export function addEmptyRoutes(app: Hono, { answers, onKeyRead }: CatalogApi, waiterOf: (c: Context) => Waiter): void {
   const answer = async (c: Context, result: "empty-list" | "not-found"): Promise<Response> => {
     const { index, waitMs } = parseQuery(new URL(c.req.url));
-    if (index >= INDEX) await answers.waitOut(waitMs, waiterOf(c));
+    if (index >= INDEX) await answers.waitUntilTimeout(waitMs, waiterOf(c));
     return result === "empty-list" ? jsonText(c, "[]", HEADERS) : empty(HEADERS, 404);
   };
   app.on("GET", LISTS, async (c) => answer(c, "empty-list"));

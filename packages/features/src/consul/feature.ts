@@ -4,7 +4,7 @@
  * route to the agent's own API, through which registrars and workers relay Consul requests. Manual:
  * ops/guide/integrate/consul.md.
  */
-import { leaseOf, serve } from "@patina/api";
+import { admittedRequestOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { addressSchema, type Feature } from "@patina/daemon";
@@ -52,7 +52,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
           hint: "Add the section [consul] to its configuration, or ask a regional agent.",
         });
       const relayRequest = await getRelay();
-      return await relayRequest(c.req.query("request"), leaseOf(c), c.req.raw.signal);
+      return await relayRequest(c.req.query("request"), admittedRequestOf(c), c.req.raw.signal);
     });
     if (config.consul === undefined) return;
     const [api, { consulListener }] = await Promise.all([getApi(), import("./listener.js")]);
@@ -77,13 +77,13 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   const registrations = new OwnRegistrations(catalog, answers, self);
   // Track the services that this agent registers, so that `follow` can wait until the catalog has them.
   daemon.onEvent((event) => {
-    if (event.kind === "changed" && event.source === "local") registrations.note(event.rows);
+    if (event.kind === "changed" && event.source === "local") registrations.trackLocalWrite(event.rows);
   });
   return {
     catalog,
     untilLoaded,
     // Runs before each lookup. Returns a promise if the lookup must wait for newer data, and otherwise undefined.
-    follow: ({ service }) => {
+    subscribeAndCatchUp: ({ service }) => {
       // If this worker's database is stale, the worker fetches the app from a router.
       const pendingFetch = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
       // A service that was just registered on this worker may not have reached the catalog yet.

@@ -5,7 +5,7 @@
  * - The normal routes (`catalogRoutes`) serve all other requests, after `admit` has authenticated the caller.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { apiRequestOf, httpProtocol, type Lease, type Protocol, quickRequestOf } from "@patina/api";
+import { apiRequestOf, httpProtocol, type AdmittedRequest, type Protocol, quickRequestOf } from "@patina/api";
 import { SCOPES } from "@patina/consul-protocol";
 import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
@@ -51,10 +51,10 @@ function headerOf({ rawHeaders }: IncomingMessage, lowerCaseName: string): strin
 }
 
 /**
- * Authenticates a request, and returns a `Lease`, which grants access for the duration of the request. The token may be
+ * Authenticates a request, and returns a `AdmittedRequest`, which grants access for the duration of the request. The token may be
  * in the `Authorization` header, in `X-Consul-Token` or in `?token=`.
  */
-async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<Lease> {
+async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<AdmittedRequest> {
   const { incoming, outgoing } = c.env as { incoming: IncomingMessage; outgoing: ServerResponse };
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");

@@ -17,7 +17,7 @@ const DATACENTERS = "/v1/catalog/datacenters";
 const ADVICE = "For other regions, the routers must be of this release, and have the section [consul]";
 
 /** `request` is a path with its query. Returns a router's response, or undefined if the worker should respond. */
-export async function fromRouters(
+export async function forwardToRoutersIfNeeded(
   routers: readonly string[],
   ownRegion: string,
   request: string,

@@ -29,7 +29,7 @@ export class OwnRegistrations {
    * Records the rows of a local write. Only rows whose ids begin with `WORKER/consul/` or `WORKER/file/` delay a
    * lookup, because a Consul client's request can change no others.
    */
-  note(rows: readonly ChangedRow[]): void {
+  trackLocalWrite(rows: readonly ChangedRow[]): void {
     const prefixes = ["consul", "file"].map((source) => rowPrefix(this.#self.node, source));
     const registrarRows = rows.filter(({ key }) => prefixes.some((prefix) => String(key[0]).startsWith(prefix)));
     // A row that has changed its app affects both the new app and the previous one.

@@ -19,7 +19,7 @@ export interface CatalogApi {
   readonly catalog: Catalog;
   readonly untilLoaded: () => Promise<void>;
   /** Returns a promise to await if newer data for the app is about to arrive. Call this for each request. */
-  readonly follow: (question: Question) => Promise<unknown> | undefined;
+  readonly subscribeAndCatchUp: (question: Question) => Promise<unknown> | undefined;
   readonly answers: Answers;
   readonly self: Self;
   /** The agent's own node. It is listed even without services, because clients look up the node of `/v1/agent/self`. */
@@ -58,16 +58,16 @@ export function questionOf(
     key: query.key,
     service,
     // Both callbacks receive `app`, which is `service` in the catalog's capitalisation.
-    check: (app) => assertAnswerable(api, query, app), // Throws if the catalog lacks data that the response needs.
+    assertAnswerable: (app) => assertAnswerable(api, query, app), // Throws if the catalog lacks data that the response needs.
     compute: (app) => {
-      const machines = select(api.catalog, query, app);
+      const machines = selectMachines(api.catalog, query, app);
       return formatResponse(machines, query, nameInPath, selectOwnNode(api, query, nameInPath));
     },
   };
 }
 
 /** Lists the machines that match the query's region and tags. An undefined `app` selects all apps. */
-export function select(catalog: Catalog, query: Query, app: string | undefined): Instance[] {
+export function selectMachines(catalog: Catalog, query: Query, app: string | undefined): Instance[] {
   const apps = app === undefined ? catalog.apps() : [app];
   return matchingMachines(catalog, query, apps);
 }

@@ -4,9 +4,9 @@
  * Consul listener. Requests about other regions are forwarded to a router, and the rest go to the local Consul routes.
  */
 import { AppError } from "@patina/base";
-import { relayed, type RelayedAnswer } from "@patina/consul-protocol";
+import { toRelayedAnswer, type RelayedAnswer } from "@patina/consul-protocol";
 import { type Admitted, catalogRoutes } from "./catalog-routes.js";
-import { fromRouters } from "./other-regions.js";
+import { forwardToRoutersIfNeeded } from "./other-regions.js";
 import type { CatalogApi } from "./questions.js";
 
 export type Relay = (request: string | undefined, admitted: Admitted, gone: AbortSignal) => Promise<RelayedAnswer>;
@@ -17,7 +17,10 @@ export function relayTo(api: CatalogApi, routers: () => readonly string[] = () =
   return async (request, admitted, signal) => {
     if (request?.startsWith("/v1/") !== true)
       throw new AppError("bad-request", "request must be a path of Consul's API, such as /v1/catalog/services");
-    const routerAnswer = await fromRouters(routers(), api.self.datacenter, request, signal);
-    return routerAnswer ?? relayed(await routes.fetch(new Request(`http://localhost${request}`, { signal }), admitted));
+    const routerAnswer = await forwardToRoutersIfNeeded(routers(), api.self.datacenter, request, signal);
+    return (
+      routerAnswer ??
+      toRelayedAnswer(await routes.fetch(new Request(`http://localhost${request}`, { signal }), admitted))
+    );
   };
 }

@@ -13,8 +13,8 @@ import {
   nodeName,
   nodeOf,
   serviceOf,
-  stateCheck,
-  workerCheck,
+  serviceCheckOf,
+  nodeCheckOf,
 } from "./documents.js";
 import { defaultConsulLimits } from "./limits.js";
 import type { Query } from "./query.js";
@@ -35,7 +35,7 @@ export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/service/": (instances, query) => filtered(instances.map(catalogEntryOf), query),
   "/v1/health/service/": (instances, query) =>
     filtered((query.isPassing ? passing(instances) : instances).map(healthEntryOf), query),
-  "/v1/health/checks/": (instances, query) => filtered(instances.map(stateCheck), query),
+  "/v1/health/checks/": (instances, query) => filtered(instances.map(serviceCheckOf), query),
 };
 
 /** The views of the routes that read all apps, by route pattern. */
@@ -99,8 +99,8 @@ function checksInState(instances: readonly Instance[], query: Query, state: stri
 function nodeAndServiceChecks(
   instances: readonly Instance[],
   ownNodes: readonly NodeFacts[],
-): ReturnType<typeof stateCheck>[] {
-  return [...onePerNode([...instances, ...ownNodes]).map(workerCheck), ...instances.map(stateCheck)];
+): ReturnType<typeof serviceCheckOf>[] {
+  return [...onePerNode([...instances, ...ownNodes]).map(nodeCheckOf), ...instances.map(serviceCheckOf)];
 }
 
 /** Keeps the entries that belong to the node `name`, ignoring case. */

@@ -114,6 +114,6 @@ async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly st
   if (!outcome.ok) throw outcome.error;
   log.info({ audit: { who: "the admin socket", version } }, "the schema files were applied");
   const operation = { action: "schema", subject: `version ${version}` };
-  await agent.events.done({ caller: { name: "the admin socket" } }, operation, changesIn(plan));
+  await agent.events.recordDone({ caller: { name: "the admin socket" } }, operation, changesIn(plan));
   return plan.adds;
 }

@@ -2,7 +2,7 @@
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { parseJson, statementsOf } from "./http/bodies.js";
-import { Refusal } from "./http/exchange.js";
+import { HttpError } from "./http/exchange.js";
 
 const PARSERS: readonly Parser[] = [
   {
@@ -10,7 +10,7 @@ const PARSERS: readonly Parser[] = [
     samples: [
       '["a", ["b", [1, 2.0, 9007199254740993, [0, 255], null, true]], {"query": "c", "named_params": {":x": 1e30}}]',
     ],
-    refusal: Refusal,
+    refusal: HttpError,
     parse: (_, bytes) => statementsOf(parseJson(Buffer.from(bytes))),
   },
 ];

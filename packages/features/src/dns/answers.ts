@@ -5,9 +5,9 @@
  */
 import { must, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
-import type { AddressSet, ServiceSet } from "./records.js";
-import { CODE, fitting, type Reply } from "./reply.js";
-import { Rotation, select as interleave } from "./selection.js";
+import type { AddressSet, SrvRecordSet } from "./records.js";
+import { CODE, prefixThatFits, type Reply } from "./reply.js";
+import { Rotation, interleave } from "./selection.js";
 import { addressesOfTargets } from "./srv-additionals.js";
 import { SrvSubsets } from "./srv-subsets.js";
 
@@ -21,7 +21,7 @@ export interface ReplyLayout {
   readonly room: number;
 }
 
-export class Answers {
+export class RecordSelector {
   readonly #recordsMax: number;
   /** Reports how many machines a response has omitted. */
   readonly #onLeftOut: (machines: number) => void;
@@ -63,16 +63,16 @@ export class Answers {
     // Take from each region in turn, so that one large region cannot fill the whole response.
     const selected = interleave(rotated, this.#recordsMax);
     if (selected.length < eligibleCount) this.#onLeftOut(eligibleCount - selected.length);
-    const answers = fitting(selected, room, ({ length }) => length);
+    const answers = prefixThatFits(selected, room, ({ length }) => length);
     return { code: CODE.NOERROR, answers, isTruncated: answers.length < selected.length };
   }
 
   /** Builds a response of SRV records. */
-  services(set: ServiceSet, client: string, layout: ReplyLayout): Reply {
+  services(set: SrvRecordSet, client: string, layout: ReplyLayout): Reply {
     const subset = this.#srvSubsets.forClient(set, client);
     if (subset.length < set.count) this.#onLeftOut(set.count - subset.length);
     // Cut the subset to size before rotating it. Otherwise a small datagram would hold different machines each time.
-    const sent = fitting(subset, layout.room, ({ record }) => record.length);
+    const sent = prefixThatFits(subset, layout.room, ({ record }) => record.length);
     const ordered = new Rotation(sent).take(sent.length, layout.turn, this.#rng);
     if (set.byRegion.length > 1) ordered.sort((a, b) => a.priority - b.priority);
     return {

@@ -6,7 +6,7 @@
 import { appNameProblem } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import { type CallerList, callerList } from "@patina/placement";
-import type { AppSnapshot, Need, View } from "@patina/view";
+import type { AppSnapshot, DetailLevel, View } from "@patina/view";
 import { findAppIgnoringCase } from "./app-spelling.js";
 import { machinesByRegion, regionFilter, type RegionPlace, type Scope } from "./name-scopes.js";
 
@@ -17,7 +17,7 @@ export type AppMeaning =
   /** A region that might have the app is unreachable. */
   | { readonly kind: "unknown" }
   /** The app's data has not arrived yet. Resolve the name again once the view has the data that `need` names. */
-  | { readonly kind: "pending"; readonly app: string; readonly need: Need };
+  | { readonly kind: "pending"; readonly app: string; readonly need: DetailLevel };
 
 /** A name that is not an app, but has an app below it, such as `shop` above the app `api.shop`. */
 export interface ParentName {
@@ -69,7 +69,7 @@ export class AppResolver {
    * Returns how much of the app the view must subscribe to. From cheapest to costliest, the choices are "own" (this
    * region's endpoints), "endpoints" (all regions' endpoints) and "rows" (all regions' whole rows).
    */
-  #dataToSubscribeTo(scope: Scope, tags: readonly string[]): Need {
+  #dataToSubscribeTo(scope: Scope, tags: readonly string[]): DetailLevel {
     // This is "endpoints", unless the configured rules read further columns.
     const usualNeed = this.view.needFor(this.#rules);
     const isOwnRegion = typeof scope === "object" && scope.region === this.ownRegion;

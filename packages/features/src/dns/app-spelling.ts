@@ -4,7 +4,7 @@
  *
  * The data comes from the view, the agent's cache of apps. Its snapshot of `web` also lists the other spellings.
  */
-import type { AppSnapshot, Need, View } from "@patina/view";
+import type { AppSnapshot, DetailLevel, View } from "@patina/view";
 
 interface SpeltApp {
   /** The app's name in its real spelling. The app need not exist. */
@@ -16,7 +16,7 @@ interface SpeltApp {
 }
 
 /** Subscribes to as much of the app as `need` says. Returns undefined until the view can choose a spelling. */
-export function findAppIgnoringCase(view: View, name: string, need: Need): SpeltApp | undefined {
+export function findAppIgnoringCase(view: View, name: string, need: DetailLevel): SpeltApp | undefined {
   const lowerName = name.toLowerCase();
   const lowerCaseSnapshot = view.poll(lowerName, need);
   const app = view.appNamed(name, need);

@@ -12,7 +12,7 @@ import { openPort, type Port } from "@patina/api";
 import { listenError, parseAddress, unmapped } from "@patina/system";
 import { WAIT_FAILED } from "./known-names.js";
 import { MESSAGE_BYTES_MAX, type Query, readQuery } from "./query.js";
-import { CODE, encodeBare, encodeReply } from "./reply.js";
+import { CODE, encodeHeaderOnlyReply, encodeReply } from "./reply.js";
 import { type NameAnswer, Responder, type ResponderOptions } from "./responder.js";
 import { type Caller, serveConnection } from "./tcp-connection.js";
 import { type UdpSocket, UdpSockets } from "./udp-sockets.js";
@@ -95,10 +95,11 @@ export class DnsServer {
     const isQuery = ((message.readUInt8(2) >> 3) & 0x0f) === 0;
     try {
       const { names } = this.#responder;
-      names.catchUp(); // Apply the main thread's latest updates first.
+      names.applyPendingUpdates(); // Apply the main thread's latest updates first.
       const query = isQuery ? readQuery(message) : undefined;
       if (query !== undefined) this.#replyOrHold({ query, caller, waits: 0 });
-      else if (!names.isStalled()) caller.send(encodeBare(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
+      else if (!names.isMainThreadStalled())
+        caller.send(encodeHeaderOnlyReply(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
     } catch (thrown) {
       this.#options.onFault(thrown);
     }
@@ -111,7 +112,7 @@ export class DnsServer {
   #replyOrHold(pending: PendingQuery, awaited?: NameAnswer): void {
     const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
-    if (this.#responder.names.isStalled()) {
+    if (this.#responder.names.isMainThreadStalled()) {
       // Hold the query until the stall ends, but drop a failed query. `#hold` fails the oldest query to make room. If
       // that query were held again, it would evict the next oldest query, and so on without end.
       if (awaited !== WAIT_FAILED) this.#hold(pending);

@@ -71,11 +71,11 @@ test("a name that nobody asks for is dropped although its app keeps changing, an
   const worker = await tiers.atWorker({ idleMs: 8000 }, IN_THREAD);
   await worker.find("idle");
   await worker.find("used");
-  const used = worker.view.peek("used", "endpoints").dependents;
+  const used = worker.view.subscribeAndRead("used", "endpoints").dependents;
   const isIdleFollowed = async (): Promise<boolean> => {
     tiers.run("idle", "iad", deploy(1, 2));
     await worker.find("used");
-    return worker.view.isFollowed("idle");
+    return worker.view.isSubscribed("idle");
   };
   await expect.poll(isIdleFollowed, { timeout: 30_000 }).toBe(false);
   expect(used.size).toBe(1);

@@ -19,9 +19,9 @@ export interface DnsThreadOptions
 
 export interface DnsThread {
   /** Call this when the result of `isOff` may have changed. */
-  followSwitch(): void;
+  syncOffSwitch(): void;
   /** Returns how many machines were left out of responses for lack of room since the last call. */
-  takeLeftOut(): number;
+  takeOmittedMachineCount(): number;
   close(): Promise<void>;
 }
 
@@ -60,5 +60,9 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
   }
   // The switch may have changed while the thread was starting.
   followSwitch();
-  return { followSwitch, takeLeftOut: () => Number(Atomics.exchange(leftOut, 0, 0n)), close };
+  return {
+    syncOffSwitch: followSwitch,
+    takeOmittedMachineCount: () => Number(Atomics.exchange(leftOut, 0, 0n)),
+    close,
+  };
 }

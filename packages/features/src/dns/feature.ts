@@ -9,7 +9,7 @@ import { monotonicMs } from "@patina/system";
 import { Counter } from "prom-client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.js";
-import { addressesForOthers } from "../own-name.js";
+import { createLoopbackRewriter } from "../own-name.js";
 import type { DnsThread } from "./dns-thread.js";
 
 /** The most records in one response. More would not fit into a datagram, and clients try only a few anyway. */
@@ -60,7 +60,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       help: "Machines for which DNS answers had no room.",
       registers: [daemon.metrics.registry],
       collect() {
-        this.inc(thread?.takeLeftOut() ?? 0);
+        this.inc(thread?.takeOmittedMachineCount() ?? 0);
       },
     });
     if (config.dns === undefined) return;
@@ -83,13 +83,13 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       nowMs: monotonicMs,
       ownRegion,
       // Rewrites addresses for other hosts: this host's name may resolve to a loopback address, which they cannot use.
-      forOthers: addressesForOthers(daemon),
+      forOthers: createLoopbackRewriter(daemon),
       isOff: () => isSwitchedOff("dns"),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
     });
     // When an operator turns a router's DNS off or on with `patina switch`, pass the new value of `isOff` to the
     // thread.
-    onSwitched?.(() => thread.followSwitch());
+    onSwitched?.(() => thread.syncOffSwitch());
     daemon.onStop(async () => thread.close());
   },
 };

@@ -5,13 +5,13 @@
  */
 import type { HostNames } from "../host-names.js";
 import type { Query } from "./query.js";
-import { CODE, fitting, type Reply, roomFor, type Transport } from "./reply.js";
-import { addressType, type Bytes, QUESTION_NAME, record, TYPE } from "./wire.js";
+import { CODE, prefixThatFits, type Reply, roomFor, type Transport } from "./reply.js";
+import { addressType, type Bytes, QUESTION_NAME, encodeRecord, TYPE } from "./wire.js";
 import type { Zone } from "./zone.js";
 
 export function replyForAddress(query: Query, address: Bytes, zone: Zone): Reply {
   const answers = recordsOfQueriedType(query, [address], zone);
-  return answers.length > 0 ? { code: CODE.NOERROR, answers } : zone.negative(query, CODE.NOERROR);
+  return answers.length > 0 ? { code: CODE.NOERROR, answers } : zone.negativeReply(query, CODE.NOERROR);
 }
 
 /**
@@ -25,12 +25,12 @@ export function replyForHost(query: Query, transport: Transport, name: string, h
   const addresses = hosts.addressesOf(name);
   if (addresses.length === 0) return { code: CODE.SERVFAIL, isForeign: true };
   const records = recordsOfQueriedType(query, addresses, zone);
-  const answers = fitting(records, roomFor(query, transport), ({ length }) => length);
+  const answers = prefixThatFits(records, roomFor(query, transport), ({ length }) => length);
   return { code: CODE.NOERROR, answers, isTruncated: answers.length < records.length, isForeign: true };
 }
 
 function recordsOfQueriedType({ type }: Query, addresses: readonly Bytes[], { config }: Zone): Bytes[] {
   return addresses
     .filter((address) => type === TYPE.ANY || type === addressType(address))
-    .map((address) => record(QUESTION_NAME, addressType(address), config.ttlSeconds, address));
+    .map((address) => encodeRecord(QUESTION_NAME, addressType(address), config.ttlSeconds, address));
 }

@@ -2,7 +2,7 @@
 import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import { KnownNames } from "./known-names.js";
-import { exactKey, type ToDnsThread } from "./protocol.js";
+import { caseSensitiveKey, type ToDnsThread } from "./protocol.js";
 import type { Query } from "./query.js";
 
 test("a name whose key changes is reported under its new key", () => {
@@ -11,9 +11,9 @@ test("a name whose key changes is reported under its new key", () => {
   const names = new KnownNames({ port, nowMs: () => 0, prepare: () => undefined, onResumed: () => undefined });
   const send = (message: ToDnsThread): void => {
     main.postMessage(message);
-    names.catchUp();
+    names.applyPendingUpdates();
   };
-  const keys = [exactKey("web"), "web"];
+  const keys = [caseSensitiveKey("web"), "web"];
   for (const key of keys) {
     send({ kind: "names", states: new Map([[key, { meaning: "{}", isCurrent: true }]]), answers: [] });
     names.find({ name: "web", lowerName: "web" } as Query);

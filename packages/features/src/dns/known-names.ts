@@ -2,14 +2,14 @@
  * The DNS thread's cache of names. The main thread decides what each name resolves to (its "meaning"), and pushes every
  * later change. For each query, the DNS server calls:
  *
- * 1. `catchUp`, to apply the changes that have arrived.
- * 2. `isStalled`, because the cache gets no updates while the main thread's heartbeats are missing.
- * 3. `find`, and after a miss `ask`, which sends the main thread a question and calls back with the result.
+ * 1. `applyPendingUpdates`, to apply the changes that have arrived.
+ * 2. `isMainThreadStalled`, because the cache gets no updates while the main thread's heartbeats are missing.
+ * 3. `find`, and after a miss `askMainThread`, which sends the main thread a question and calls back with the result.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { MainThreadLookups } from "./main-thread-lookups.js";
 import {
-  exactKey,
+  caseSensitiveKey,
   type NameQuestion,
   type NameState,
   type SentMeaning,
@@ -47,10 +47,10 @@ export interface KnownNamesOptions<Prepared> {
   readonly onResumed: () => void;
 }
 
-/** The result of `ask` if the main thread's lookup has failed, or if `QUESTIONS_MAX` is reached. */
+/** The result of `askMainThread` if the main thread's lookup has failed, or if `QUESTIONS_MAX` is reached. */
 export const WAIT_FAILED = null;
 
-/** The result of `ask`. Undefined means that the entry has already been evicted, so the caller must ask again. */
+/** The result of `askMainThread`. Undefined means that the entry has already been evicted, so the caller must ask again. */
 export type Answered<Prepared> = KnownName<Prepared> | typeof WAIT_FAILED | undefined;
 
 export class KnownNames<Prepared> {
@@ -60,7 +60,7 @@ export class KnownNames<Prepared> {
   /**
    * The cache. The main thread chooses the keys, and says which entries to evict. DNS ignores case, so a key is
    * normally the lower-case name. If `Web` and `web` may be different apps, each spelling has its own case-sensitive
-   * key, `exactKey(name)`.
+   * key, `caseSensitiveKey(name)`.
    */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
@@ -81,7 +81,7 @@ export class KnownNames<Prepared> {
    * Processes all pending messages from the main thread, and must be called before each query. Otherwise, a query sent
    * right after an acknowledged write could overtake the message about that write, and get the old records.
    */
-  catchUp(): void {
+  applyPendingUpdates(): void {
     for (;;) {
       const received = receiveMessageOnPort(this.#options.port);
       if (received === undefined) return;
@@ -90,7 +90,7 @@ export class KnownNames<Prepared> {
   }
 
   /** Whether the heartbeat is overdue. At the start of a stall, this also asks the main thread for a heartbeat. */
-  isStalled(): boolean {
+  isMainThreadStalled(): boolean {
     if (this.#options.nowMs() - this.#heartbeatMs < STALLED_AFTER_MS) return false;
     // The whole process may merely have been paused. In that case, the main thread answers this request at once.
     if (!this.#hasStalled) this.#send({ kind: "heartbeat-wanted" });
@@ -100,7 +100,7 @@ export class KnownNames<Prepared> {
 
   /** Returns the cached name, or undefined if it is missing or outdated and the main thread has to be asked. */
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
-    const cached = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
+    const cached = this.#names.get(lowerName) ?? this.#names.get(caseSensitiveKey(name));
     if (cached?.isCurrent !== true) return undefined;
     this.#useReports.noteUse(cached);
     return cached;
@@ -108,9 +108,9 @@ export class KnownNames<Prepared> {
 
   /**
    * Asks the main thread about a name. Concurrent queries for the name share one question. The result is fresh even for
-   * the last of these queries: `catchUp` ran before that query and found no result, so the result is sent later.
+   * the last of these queries: `applyPendingUpdates` ran before that query and found no result, so the result is sent later.
    */
-  ask(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
+  askMainThread(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
     const waiting = this.#waitersByName.get(question.name);
     if (waiting !== undefined) return void waiting.push(done);
     if (this.#waitersByName.size >= QUESTIONS_MAX) return done(WAIT_FAILED);
@@ -156,7 +156,7 @@ export class KnownNames<Prepared> {
     // An update without a meaning only changes whether the name is current.
     if (meaning === undefined || meaning === before?.meaning) return;
     // Continue the round robin where it was, even if the name is just moving from its exact key to its lower-case key.
-    const predecessor = before ?? this.#names.get(exactKey(key));
+    const predecessor = before ?? this.#names.get(caseSensitiveKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
     const reportedIn = before?.reportedIn; // `#useReports` uses this field to list a key only once per report.

@@ -22,11 +22,11 @@ export class MachineHosts {
     this.#app = app;
     this.#cache = cache;
     this.#addresses = new Map(names.map((name) => [name, cache.addressesOf(name, app)]));
-    this.#lookingUp = cache.firstLookups(names)?.then(() => (this.#lookingUp = undefined));
+    this.#lookingUp = cache.pendingFirstLookups(names)?.then(() => (this.#lookingUp = undefined));
   }
 
   /** Set while new host names are being looked up. A response must wait for it, or it would omit their machines. */
-  get lookingUp(): Promise<unknown> | undefined {
+  get pendingHostLookups(): Promise<unknown> | undefined {
     return this.#lookingUp;
   }
 
@@ -37,8 +37,8 @@ export class MachineHosts {
 
   /** Picks up new lookup results, and returns whether any address has changed. */
   refresh(nowMs: number): boolean {
-    if (this.#checkedEdition === this.#cache.edition && nowMs < this.#nextCheckMs) return false;
-    this.#checkedEdition = this.#cache.edition;
+    if (this.#checkedEdition === this.#cache.changeCount && nowMs < this.#nextCheckMs) return false;
+    this.#checkedEdition = this.#cache.changeCount;
     this.#nextCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
     let hasChanged = false;
     for (const [name, before] of this.#addresses) {

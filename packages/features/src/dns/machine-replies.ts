@@ -1,5 +1,5 @@
 /** Answers a DNS query for an app that exists, with the address records or SRV records of its machines. */
-import { Answers } from "./answers.js";
+import { RecordSelector } from "./answers.js";
 import type { Query } from "./query.js";
 import type { Records } from "./records.js";
 import { answersAt, CODE, type Reply, roomFor, type Transport } from "./reply.js";
@@ -18,12 +18,12 @@ type Wait = (retry: () => void) => void;
 
 export class MachineReplies {
   /** Chooses the records that fit into one response. */
-  readonly #answers: Answers;
+  readonly #answers: RecordSelector;
   readonly #nowMs: () => number;
 
   /** `onLeftOut` reports how many machines did not fit. */
   constructor(recordsMax: number, onLeftOut: (machines: number) => void, nowMs: () => number) {
-    this.#answers = new Answers(recordsMax, onLeftOut);
+    this.#answers = new RecordSelector(recordsMax, onLeftOut);
     this.#nowMs = nowMs;
   }
 
@@ -35,12 +35,12 @@ export class MachineReplies {
     rotationCounters: number[],
   ): Reply | Wait {
     const typeIndex = TYPES_WITH_RECORDS.indexOf(query.type);
-    if (typeIndex < 0) return zone.negative(query, CODE.NOERROR);
+    if (typeIndex < 0) return zone.negativeReply(query, CODE.NOERROR);
 
     // A machine that was registered with a host name has no address until that name has been looked up.
-    const { lookingUp: hostLookups } = records;
+    const { pendingHostLookups: hostLookups } = records;
     if (hostLookups !== undefined) return (retry) => void hostLookups.then(() => retry());
-    records.refresh(this.#nowMs); // Picks up new lookup results.
+    records.refreshHostAddresses(this.#nowMs); // Picks up new lookup results.
 
     const turn = nextTurn(rotationCounters, typeIndex, transport, this.#answers);
     const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
@@ -53,6 +53,6 @@ export class MachineReplies {
       // The host name lookups have failed. An empty response would wrongly claim that the machines have no address.
       if (records.isUnresolved) return { code: CODE.SERVFAIL };
     }
-    return zone.negative(query, CODE.NOERROR);
+    return zone.negativeReply(query, CODE.NOERROR);
   }
 }

@@ -10,7 +10,7 @@ import { AppError } from "@patina/base";
 import { type AppChangeKind, type AppSnapshot, defaultViewConfig } from "@patina/view";
 import { NameSync, type NameSyncOptions } from "./name-sync.js";
 import { type Meaning, type NameOptions, NameResolution } from "./names.js";
-import { exactKey, type NameQuestion, type SentMeaning } from "./protocol.js";
+import { caseSensitiveKey, type NameQuestion, type SentMeaning } from "./protocol.js";
 import { type PublishedName, PublishedNames } from "./published-names.js";
 import type { Bytes } from "./wire.js";
 
@@ -35,7 +35,7 @@ export class NamePublisher {
   readonly #names = new PublishedNames((name) => this.#onRemoved(name));
   /**
    * Controls the DNS thread's cache. `invalidate` stops the thread from serving a name, and schedules `#refresh` for
-   * that name. `confirm` lets the thread serve the name again.
+   * that name. `markCurrentIfLatest` lets the thread serve the name again.
    */
   readonly #dnsThread: NameSync;
   #waitingQuestions = 0;
@@ -67,7 +67,7 @@ export class NamePublisher {
     const nowMs = this.#options.nowMs();
     for (const name of keys.flatMap((key) => this.#names.get(key) ?? [])) {
       name.askedMs = nowMs;
-      for (const snapshot of name.dependencies) snapshot.noteAsked(nowMs);
+      for (const snapshot of name.dependencies) snapshot.keepSubscribed(nowMs);
     }
   }
 
@@ -86,13 +86,13 @@ export class NamePublisher {
   #getCachedOrResolve(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
     // A name is cached in lower case, or under its exact spelling if its case matters.
-    const cached = this.#names.get(question.lowerName) ?? this.#names.get(exactKey(question.name));
+    const cached = this.#names.get(question.lowerName) ?? this.#names.get(caseSensitiveKey(question.name));
     const isUnchanged =
       cached?.regions === this.#options.view.regions &&
-      cached.dependencies.every((snapshot) => snapshot.isCurrent(nowMs));
+      cached.dependencies.every((snapshot) => snapshot.touchAndCheckServable(nowMs));
     if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs);
     cached.askedMs = nowMs;
-    this.#dnsThread.confirm(cached);
+    this.#dnsThread.markCurrentIfLatest(cached);
     return cached;
   }
 
@@ -101,7 +101,7 @@ export class NamePublisher {
       this.#waitingQuestions--;
       this.answer(question, waits + 1);
     };
-    this.#options.view.settled(app, answerAgain, need); // Calls back once the app is no longer pending.
+    this.#options.view.whenLoaded(app, answerAgain, need); // Calls back once the app is no longer pending.
     this.#waitingQuestions++;
   }
 
@@ -115,7 +115,7 @@ export class NamePublisher {
     // "unknown" to both spellings, so an unknown name gets a case-sensitive key.
     const isCaseSensitive = dependsOnCase || meaning.kind === "unknown";
     const name: PublishedName = {
-      key: isCaseSensitive ? exactKey(question.name) : question.lowerName,
+      key: isCaseSensitive ? caseSensitiveKey(question.name) : question.lowerName,
       question,
       dependencies,
       regions: this.#options.view.regions,
@@ -148,10 +148,10 @@ export class NamePublisher {
     // may keep the app in the view.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#names.delete(name.key);
     try {
-      // `recheck` reads the app again. It returns true if the snapshot is still valid in all columns that callers need.
+      // `renewAndCheckLatest` reads the app again. It returns true if the snapshot is still valid in all columns that callers need.
       const isUnaffected =
-        name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs()));
-      if (isUnaffected) return this.#dnsThread.confirm(name);
+        name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.renewAndCheckLatest(nowMs()));
+      if (isUnaffected) return this.#dnsThread.markCurrentIfLatest(name);
       const found = view.inBackground(() => this.#resolveAndSend(name.question, name, name.askedMs));
       if (isPending(found) && this.#names.includes(name)) this.#dnsThread.retryAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {

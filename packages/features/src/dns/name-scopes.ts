@@ -4,7 +4,7 @@
  * resulting list to what DNS records need.
  */
 import { WEIGHTS } from "@patina/endpoints";
-import type { CallerList, Question } from "@patina/placement";
+import type { CallerList, EndpointSelection } from "@patina/placement";
 import type { RegionTargets } from "./records.js";
 
 export type Scope =
@@ -23,7 +23,7 @@ export interface RegionPlace extends RegionTargets {
 }
 
 /** Undefined selects all regions. */
-export function regionFilter(scope: Scope): Question["regions"] {
+export function regionFilter(scope: Scope): EndpointSelection["regions"] {
   if (typeof scope === "object") return [scope.region];
   return scope === "nearest" ? "first" : undefined;
 }

@@ -88,7 +88,7 @@ describe("a worker", () => {
     const worker = await tiers.atWorker();
     const answers = await Promise.all(["web", "web.iad", "CheckOut"].map(async (it) => worker.find(it)));
     expect(answers).toEqual(["10.0.0.1", "10.0.0.1", "10.0.0.3"]);
-    expect(["web", "checkout"].map((app) => worker.view.peek(app).isPending)).toEqual([true, true]);
+    expect(["web", "checkout"].map((app) => worker.view.subscribeAndRead(app).isPending)).toEqual([true, true]);
   });
 
   test("without a router keeps followed apps, and denies no name", async () => {

@@ -78,6 +78,6 @@ export type DnsThreadEvent =
  * Returns the cache key for a name whose case matters. Other names use their lower-case form as the key. The two cannot
  * collide, because no encoded name begins with the byte 0xff.
  */
-export function exactKey(name: Bytes): Bytes {
+export function caseSensitiveKey(name: Bytes): Bytes {
   return `\xff${name}`;
 }

@@ -11,7 +11,7 @@ import type { HostNames } from "../host-names.js";
 import { MachineHosts } from "./machine-hosts.js";
 import { Rotation } from "./selection.js";
 import { FULL_SRV_WEIGHT, type Weighted } from "./weights.js";
-import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, record, TYPE, u16 } from "./wire.js";
+import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, encodeRecord, TYPE, u16 } from "./wire.js";
 import type { Zone } from "./zone.js";
 
 export interface RegionTargets {
@@ -36,7 +36,7 @@ export interface AddressSet {
 }
 
 /** One machine's SRV record. */
-export interface Service extends Weighted {
+export interface SrvRecord extends Weighted {
   /** Identifies the machine as `HOST PORT`. */
   readonly key: string;
   readonly priority: number;
@@ -46,10 +46,10 @@ export interface Service extends Weighted {
   readonly addresses: readonly Bytes[];
 }
 
-export interface ServiceSet {
+export interface SrvRecordSet {
   /** A unique number, for use in cache keys. */
   readonly id: number;
-  readonly byRegion: readonly (readonly Service[])[];
+  readonly byRegion: readonly (readonly SrvRecord[])[];
   /** Each region's capacity slots, as in `AddressSet`. */
   readonly seats: readonly number[] | undefined;
   /** Whether any region has machines with different weights. */
@@ -69,7 +69,7 @@ export class Records {
   /** Undefined if all machines are registered by IP address. */
   readonly #hosts: MachineHosts | undefined;
   #addresses: Partial<Record<"v4" | "v6" | "both", AddressSet>> = {};
-  #services: ServiceSet | undefined;
+  #services: SrvRecordSet | undefined;
 
   constructor(app: string, regions: Places, zone: Zone, hosts: HostNames) {
     this.#regions = regions;
@@ -79,8 +79,8 @@ export class Records {
   }
 
   /** Set while new host names are being looked up. A response must wait for it, or it would omit their machines. */
-  get lookingUp(): Promise<unknown> | undefined {
-    return this.#hosts?.lookingUp;
+  get pendingHostLookups(): Promise<unknown> | undefined {
+    return this.#hosts?.pendingHostLookups;
   }
 
   /** Whether there are machines, but none has an address at the moment. */
@@ -89,7 +89,7 @@ export class Records {
   }
 
   /** Picks up new lookup results, and discards the encoded records if any address has changed. */
-  refresh(clock: () => number): void {
+  refreshHostAddresses(clock: () => number): void {
     const hasChanged = this.#hosts?.refresh(clock()) ?? false;
     if (!hasChanged) return;
     this.#addresses = {};
@@ -104,11 +104,11 @@ export class Records {
   }
 
   /** Returns the SRV records. A machine without a port gets none. */
-  services(): ServiceSet {
+  services(): SrvRecordSet {
     return (this.#services ??= this.#encodeServices());
   }
 
-  #encodeServices(): ServiceSet {
+  #encodeServices(): SrvRecordSet {
     const isNew = firstOccurrenceFilter();
     const byRegion = this.#regions.map(({ machines, seats }, position) =>
       machines.flatMap(({ host, port = 0, weight }) => {
@@ -141,7 +141,7 @@ export class Records {
       machines
         .flatMap(({ host }) => this.#addressesOf(host))
         .filter((address) => (type === TYPE.ANY || type === addressType(address)) && isNew(address))
-        .map((address) => record(QUESTION_NAME, addressType(address), this.#zone.config.ttlSeconds, address)),
+        .map((address) => encodeRecord(QUESTION_NAME, addressType(address), this.#zone.config.ttlSeconds, address)),
     );
     return {
       byRegion: byRegion.map((records) => new Rotation(records)),
@@ -151,7 +151,7 @@ export class Records {
   }
 
   /** Encodes one SRV record. Returns undefined if the machine's host name is not valid in DNS. */
-  #encodeService(host: string, port: number, priority: number): Omit<Service, "weight"> | undefined {
+  #encodeService(host: string, port: number, priority: number): Omit<SrvRecord, "weight"> | undefined {
     const { ttlSeconds } = this.#zone.config;
     const isHostName = this.#hosts?.addresses.has(host) === true;
     // A target must be a name, so an IP address gets a synthetic one, such as `ip-0a000007.internal`.
@@ -161,9 +161,14 @@ export class Records {
       key: `${host} ${port}`,
       priority,
       // The target must not be compressed (RFC 2782).
-      record: record(QUESTION_NAME, TYPE.SRV, ttlSeconds, u16(priority) + u16(FULL_SRV_WEIGHT) + u16(port) + target),
+      record: encodeRecord(
+        QUESTION_NAME,
+        TYPE.SRV,
+        ttlSeconds,
+        u16(priority) + u16(FULL_SRV_WEIGHT) + u16(port) + target,
+      ),
       host,
-      addresses: this.#addressesOf(host).map((address) => record("", addressType(address), ttlSeconds, address)),
+      addresses: this.#addressesOf(host).map((address) => encodeRecord("", addressType(address), ttlSeconds, address)),
     };
   }
 
@@ -173,7 +178,7 @@ export class Records {
 }
 
 /** Returns a copy whose encoded SRV record has the given weight. */
-export function withSrvWeight(service: Service, weight: number): Service {
+export function withSrvWeight(service: SrvRecord, weight: number): SrvRecord {
   const { record: plain } = service;
   return { ...service, record: plain.slice(0, SRV_WEIGHT_AT) + u16(weight) + plain.slice(SRV_WEIGHT_AT + 2) };
 }

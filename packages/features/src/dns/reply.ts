@@ -59,7 +59,7 @@ export function roomFor(query: Query, transport: Transport): number {
 }
 
 /** Returns the longest prefix of `items` that fits into `room` bytes. */
-export function fitting<T>(items: readonly T[], room: number, bytesOf: (item: T) => number): readonly T[] {
+export function prefixThatFits<T>(items: readonly T[], room: number, bytesOf: (item: T) => number): readonly T[] {
   let bytesLeft = room;
   const firstExcessAt = items.findIndex((item) => {
     bytesLeft -= bytesOf(item);
@@ -94,7 +94,7 @@ export function encodeReply(query: Query, reply: Reply): Buffer {
 }
 
 /** Builds a header-only reply to a message that was not understood. It echoes the id, the opcode and the RD flag. */
-export function encodeBare(request: Buffer, code: Code): Buffer {
+export function encodeHeaderOnlyReply(request: Buffer, code: Code): Buffer {
   const message = Buffer.alloc(HEADER_BYTES);
   message.writeUInt16BE(request.readUInt16BE(0), 0);
   message.writeUInt16BE(IS_REPLY | (request.readUInt16BE(2) & (OPCODE_MASK | RECURSION_DESIRED)) | code, 2);

@@ -88,7 +88,8 @@ export class Responder {
     const name = this.#zones.classify(query, transport, self);
     if (name.kind === "answered") return name.reply;
     // Ask the main thread, and wait for its result.
-    return (retry) => this.names.ask({ name: query.name, lowerName: query.lowerName, labels: name.labels }, retry);
+    return (retry) =>
+      this.names.askMainThread({ name: query.name, lowerName: query.lowerName, labels: name.labels }, retry);
   }
 
   #answerNotFound(query: Query, { transport, self }: Arrival, { kind }: NotFound): Reply {
@@ -98,7 +99,7 @@ export class Responder {
     if (kind === "unknown") return { code: CODE.SERVFAIL };
     // SERVFAIL makes the resolver try its next server, which may be Consul.
     if (kind === "unsupported" && this.#options.config.defersToConsul === true) return { code: CODE.SERVFAIL };
-    return name.zone.negative(query, CODE.NXDOMAIN);
+    return name.zone.negativeReply(query, CODE.NXDOMAIN);
   }
 
   /** Converts the main thread's result into the form that replies are built from. The cache stores it as `prepared`. */

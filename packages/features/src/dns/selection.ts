@@ -1,12 +1,12 @@
 /**
- * Picks and orders the records of a DNS response, which may be too small for all machines. `select` interleaves the
+ * Picks and orders the records of a DNS response, which may be too small for all machines. `interleave` interleaves the
  * regions, `stableOrder` gives each client a consistent order of machines, and `Rotation` varies the order from one
  * response to the next to spread the load.
  */
 import { hash32, type Rng } from "@patina/base";
 
 /** Takes records from each region in turn, nearest first, so that one large region cannot fill the whole response. */
-export function select<T>(byRegion: readonly (readonly T[])[], recordsMax: number): readonly T[] {
+export function interleave<T>(byRegion: readonly (readonly T[])[], recordsMax: number): readonly T[] {
   const [only] = byRegion;
   if (byRegion.length === 1 && only !== undefined && only.length <= recordsMax) return only;
   const selected: T[] = [];

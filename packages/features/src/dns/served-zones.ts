@@ -9,7 +9,7 @@ import type { Labels } from "./names.js";
 import type { Query } from "./query.js";
 import type { Reply, Transport } from "./reply.js";
 import { decodeName } from "./wire.js";
-import { addressIn, type DnsConfig, Zone } from "./zone.js";
+import { decodeIpLabel, type DnsConfig, Zone } from "./zone.js";
 
 type ClassifiedName =
   | { readonly kind: "answered"; readonly reply: Reply }
@@ -38,9 +38,9 @@ export class ServedZones {
     }
 
     const zone = labelsByZone.own === undefined ? this.consul : this.own;
-    if (labels.length === 0) return { kind: "answered", reply: zone.apex(query, serverAddress) };
+    if (labels.length === 0) return { kind: "answered", reply: zone.apexReply(query, serverAddress) };
     // A synthetic name `ip-<hex>`, the target of an SRV record, contains its own address.
-    const address = addressIn(labels.join("."));
+    const address = decodeIpLabel(labels.join("."));
     if (address !== undefined) return { kind: "answered", reply: replyForAddress(query, address, zone) };
     return { kind: "possible-app", zone, labels: labelsByZone };
   }

@@ -2,7 +2,7 @@
  * Builds the additional section of an SRV response, which saves clients an address query for each target host.
  * Encoded records are `Bytes`, which are strings with one character per byte, so `+` joins them.
  */
-import { type Service, SRV_TARGET_AT } from "./records.js";
+import { type SrvRecord, SRV_TARGET_AT } from "./records.js";
 import { type Bytes, pointerTo } from "./wire.js";
 
 const POINTER_BYTES = 2;
@@ -11,7 +11,7 @@ const POINTER_BYTES = 2;
  * `services` are the response's SRV records, which begin at the byte `offset`. They share `room` bytes with the
  * additional records. A target is included only if all its addresses fit.
  */
-export function addressesOfTargets(services: readonly Service[], offset: number, room: number): Bytes[] {
+export function addressesOfTargets(services: readonly SrvRecord[], offset: number, room: number): Bytes[] {
   let bytesLeft = room - services.reduce((sum, { record }) => sum + record.length, 0);
   let recordOffset = offset;
   const additionals: Bytes[] = [];
@@ -29,6 +29,6 @@ export function addressesOfTargets(services: readonly Service[], offset: number,
 }
 
 /** Several records may name the same host with different ports. Its addresses are needed only once. */
-function isFirstForItsHost(service: Service, services: readonly Service[]): boolean {
+function isFirstForItsHost(service: SrvRecord, services: readonly SrvRecord[]): boolean {
   return services.find(({ host }) => host === service.host) === service;
 }

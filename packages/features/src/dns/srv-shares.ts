@@ -2,17 +2,17 @@
  * Chooses the machines for a weighted SRV response, and computes each one's share of the traffic. If several regions
  * split the traffic, `seats` gives their relative shares: with `[3, 1]`, the first region gets three quarters.
  */
-import type { Service } from "./records.js";
-import { select as interleave } from "./selection.js";
+import type { SrvRecord } from "./records.js";
+import { interleave } from "./selection.js";
 import { pickRepresentatives, recordsBySeats } from "./weights.js";
 
-type ByRegion = readonly (readonly Service[])[];
+type ByRegion = readonly (readonly SrvRecord[])[];
 
 export function chooseWithShares(
   byRegion: ByRegion,
   seats: readonly number[] | undefined,
   recordsMax: number,
-): readonly { service: Service; share: number }[] {
+): readonly { service: SrvRecord; share: number }[] {
   const recordCounts = recordsPerRegion(byRegion, seats, recordsMax);
   const sharesByRegion = byRegion.map((services, regionAt) => {
     const recordCount = recordCounts[regionAt];
@@ -41,10 +41,10 @@ function recordsPerRegion(byRegion: ByRegion, seats: readonly number[] | undefin
  * equal machines fit, and the region's share is 3, each of the two gets 1.5.
  */
 function divideShare(
-  services: readonly Service[],
+  services: readonly SrvRecord[],
   recordCount = 0,
   regionShare = 1,
-): { service: Service; share: number }[] {
+): { service: SrvRecord; share: number }[] {
   // The fractions follow the machines' weights, and add up to 1.
   const picked = pickRepresentatives(services, recordCount);
   return picked.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));

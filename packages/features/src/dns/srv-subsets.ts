@@ -3,8 +3,8 @@
  * getting the same machines, because a proxy takes a server down as soon as a response omits it.
  */
 import { LRUCache } from "lru-cache";
-import { type Service, type ServiceSet, withSrvWeight } from "./records.js";
-import { select as interleave, stableOrder } from "./selection.js";
+import { type SrvRecord, type SrvRecordSet, withSrvWeight } from "./records.js";
+import { interleave, stableOrder } from "./selection.js";
 import { chooseWithShares } from "./srv-shares.js";
 import { srvWeights } from "./weights.js";
 
@@ -15,14 +15,14 @@ const SUBSETS_MAX = 10_000;
 
 export class SrvSubsets {
   readonly #recordsMax: number;
-  readonly #cache = new LRUCache<string, readonly Service[]>({ max: SUBSETS_MAX });
+  readonly #cache = new LRUCache<string, readonly SrvRecord[]>({ max: SUBSETS_MAX });
 
   constructor(recordsMax: number) {
     this.#recordsMax = recordsMax;
   }
 
   /** `set` has all SRV records of one name, and `client` is the client's address. */
-  forClient(set: ServiceSet, client: string): readonly Service[] {
+  forClient(set: SrvRecordSet, client: string): readonly SrvRecord[] {
     const key = `${set.id} ${client}`;
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached;
@@ -31,7 +31,7 @@ export class SrvSubsets {
     return subset;
   }
 
-  #choose(set: ServiceSet, client: string): readonly Service[] {
+  #choose(set: SrvRecordSet, client: string): readonly SrvRecord[] {
     const { isWeighted: hasMachineWeights, seats: regionWeights } = set;
     const byRegion = set.byRegion.map((services) => stableOrder(services, client));
     const needsWeights = hasMachineWeights || regionWeights !== undefined;

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { readQuery } from "./query.js";
 import { CODE, encodeReply } from "./reply.js";
 import { questionFor } from "./testing/tiers.js";
-import { addressType, decodeName, encodeAddress, HEADER_BYTES, QUESTION_NAME, record } from "./wire.js";
+import { addressType, decodeName, encodeAddress, HEADER_BYTES, QUESTION_NAME, encodeRecord } from "./wire.js";
 
 const canonical = (ip: string): string => new URL(`http://${ip.includes(":") ? `[${ip}]` : ip}`).host;
 
@@ -18,7 +18,7 @@ test("any name and any address arrive as they are", () => {
     const query = readQuery(questionFor(`${name}.`));
     if (query === undefined) throw new Error(`${name} was not understood`);
     expect([decodeName(query.name), decodeName(query.lowerName)]).toEqual([name, name.toLowerCase()]);
-    const answers = [record(QUESTION_NAME, addressType(address), 5, address)];
+    const answers = [encodeRecord(QUESTION_NAME, addressType(address), 5, address)];
     const [answer] = dns.decode(encodeReply(query, { code: CODE.NOERROR, answers })).answers as dns.StringAnswer[];
     expect([answer?.name, answer?.ttl, canonical(answer?.data ?? "")]).toEqual([name, 5, canonical(ip)]);
   });

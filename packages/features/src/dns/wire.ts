@@ -49,7 +49,7 @@ export function decodeName(name: Bytes): string {
 }
 
 /** Encodes a record. `owner` is its name or a pointer, or is empty if the caller prepends the name later. */
-export function record(owner: Bytes, type: number, ttlSeconds: number, data: Bytes): Bytes {
+export function encodeRecord(owner: Bytes, type: number, ttlSeconds: number, data: Bytes): Bytes {
   // `join` produces a flat string. `+` would keep the parts separate, and every reply would have to walk them again.
   return [owner, u16(type), u16(CLASS.IN), u32(ttlSeconds), u16(data.length), data].join("");
 }

@@ -16,7 +16,7 @@ import {
   HEADER_BYTES,
   pointerTo,
   QUESTION_NAME,
-  record,
+  encodeRecord,
   TYPE,
   u32,
 } from "./wire.js";
@@ -67,20 +67,20 @@ export class Zone {
   }
 
   /** Builds a "no such name" or "no such record" reply for a name in the domain. */
-  negative(query: Query, code: Code): Reply {
+  negativeReply(query: Query, code: Code): Reply {
     return { code, authority: this.#soa(query) };
   }
 
   /** Answers a query for the domain itself. The NS record names this server by `self`, the address that was queried. */
-  apex(query: Query, self: string | undefined): Reply {
+  apexReply(query: Query, self: string | undefined): Reply {
     const isAsked = (type: number): boolean => query.type === type || query.type === TYPE.ANY;
     const answers = isAsked(TYPE.SOA) ? [this.#soa(query)] : [];
     if (isAsked(TYPE.NS) && self !== undefined) {
       const domain = QUESTION_NAME; // A compression pointer to the queried name, which here is the domain.
       const serverName = encodeIpLabel(encodeAddress(self)) + domain;
-      answers.push(record(domain, TYPE.NS, this.config.ttlSeconds, serverName));
+      answers.push(encodeRecord(domain, TYPE.NS, this.config.ttlSeconds, serverName));
     }
-    return answers.length === 0 ? this.negative(query, CODE.NOERROR) : { code: CODE.NOERROR, answers };
+    return answers.length === 0 ? this.negativeReply(query, CODE.NOERROR) : { code: CODE.NOERROR, answers };
   }
 
   /** Returns the synthetic name `ip-<hex>.<domain>`, for use as the target of an SRV record. */
@@ -96,12 +96,12 @@ export class Zone {
     const primaryServer = domain;
     const mailbox = HOSTMASTER + domain;
     const negativeTtl = u32(ttlSeconds);
-    return record(domain, TYPE.SOA, ttlSeconds, primaryServer + mailbox + SOA_NUMBERS + negativeTtl);
+    return encodeRecord(domain, TYPE.SOA, ttlSeconds, primaryServer + mailbox + SOA_NUMBERS + negativeTtl);
   }
 }
 
 /** Decodes the address from an `ip-<hex>` label. Returns undefined for any other label. */
-export function addressIn(label: string): Bytes | undefined {
+export function decodeIpLabel(label: string): Bytes | undefined {
   const hex = /^ip-([0-9a-f]{8}|[0-9a-f]{32})$/i.exec(label)?.[1];
   return hex === undefined ? undefined : Buffer.from(hex, "hex").toString("latin1");
 }

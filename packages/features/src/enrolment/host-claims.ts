@@ -8,7 +8,7 @@ import { isUpFor, type NodeId } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { canonicalHost, type EnrolmentRequest } from "@patina/security";
 import { LRUCache } from "lru-cache";
-import { checkFree, copiedDisk, type Holder } from "./judge.js";
+import { checkNameAndAddressFree, clonedDiskError, type Holder } from "./judge.js";
 import { nodeAt } from "./node-at.js";
 import type { Fleet } from "./signer-files.js";
 
@@ -31,18 +31,18 @@ export class HostClaims {
    * alone cannot show that, because the agent of a host that has changed address still announces the old one. So the
    * node must actually respond at the announced address.
    */
-  async checkNoCopy(node: NodeId, applicantIps: readonly string[]): Promise<void> {
+  async checkNotClonedDisk(node: NodeId, applicantIps: readonly string[]): Promise<void> {
     const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
     const announcedHost = member && isRunning(member) ? hostOf(member.meta.api) : undefined;
     if (member === undefined || announcedHost === undefined) return;
     if ((await ipsOf(announcedHost)).some((ip) => applicantIps.includes(ip))) return;
-    if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, announcedHost);
+    if ((await nodeAt(member.meta.api)) === node) throw clonedDiskError(node, announcedHost);
   }
 
   /** Checks and reserves synchronously, so that only one of two simultaneous applicants for a name succeeds. */
   reserve(application: EnrolmentRequest, fleet: Fleet): void {
     const { node, name, address } = application;
-    checkFree(application, this.holders(fleet, address));
+    checkNameAndAddressFree(application, this.holders(fleet, address));
     this.#reservations.set(address, { node, name, address });
   }
 

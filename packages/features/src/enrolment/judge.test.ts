@@ -1,7 +1,7 @@
 /** From where the key of an expired certificate counts. */
 import { asAppError } from "@patina/base";
 import { expect, test } from "vitest";
-import { checkReturn, type Holder, type Returning } from "./judge.js";
+import { checkExpiredHostMayRenew, type Holder, type Returning } from "./judge.js";
 
 const HOST: Returning = { node: "a", isRemoved: false, address: "w.internal", ips: ["10.1.0.5"], from: "10.1.0.5" };
 const NAT = { from: "10.9.0.1" };
@@ -16,7 +16,7 @@ test.each<[string, Partial<Returning>, string[][], Holder[], string]>([
 ])("a host %s", (_what, changes, networks, holders, outcome) => {
   let code = "returns";
   try {
-    checkReturn({ ...HOST, ...changes }, networks, holders);
+    checkExpiredHostMayRenew({ ...HOST, ...changes }, networks, holders);
   } catch (thrown) {
     ({ code } = asAppError(thrown));
   }

@@ -72,7 +72,7 @@ export function mayClaimAddress(ips: readonly string[], from: string, networks: 
 }
 
 /** Checks that no other host is using the requested address or name. Throws `address-refused` or `name-taken`. */
-export function checkFree(
+export function checkNameAndAddressFree(
   { node, name, address }: Pick<EnrolmentRequest, "node" | "name" | "address">,
   holders: readonly Holder[],
 ): void {
@@ -102,7 +102,7 @@ export function checkFree(
  * Builds the error for a host whose node id is already running at the address `elsewhere`. The host must not keep
  * retrying after this error, or the copy would be admitted as soon as the original restarts.
  */
-export function copiedDisk(node: NodeId, elsewhere: string): AppError {
+export function clonedDiskError(node: NodeId, elsewhere: string): AppError {
   return new AppError("address-refused", `this host has a copied disk: its node ${node} runs at ${elsewhere}`, {
     hint: "If this host has only changed its address, stop its agent and join again. If it is a copy, stop its agent, delete its data directory, and join with a --name of its own. Make images before `patina join`.",
     details: { runs_at: elsewhere },
@@ -129,9 +129,9 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
 /**
  * Checks that a certificate belongs to an enrolled worker of this region, and returns its node id. A certificate from
  * the operator's CA is rejected, or its host could fetch the new keys of a rotation that was meant to lock it out. An
- * expired certificate passes here, and must also pass `checkReturn`. Throws `credential-refused`.
+ * expired certificate passes here, and must also pass `checkExpiredHostMayRenew`. Throws `credential-refused`.
  */
-export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
+export function verifyEnrolledCertificate(leaf: X509Certificate, trust: Trust): NodeId {
   const { region, authorities, nowMs } = trust;
   const signerAuthorities = authorities.filter((each) => isSignersAuthority(each) && nowMs < expiryOf(each));
   // Verify an expired certificate as of its last valid moment, so that everything except its expiry is checked.
@@ -169,7 +169,7 @@ export interface Returning {
  * token could enrol that address, and only while no other host has the address. `tokenNetworks` lists the networks of
  * each join token. Throws `credential-refused` or `address-refused`.
  */
-export function checkReturn(
+export function checkExpiredHostMayRenew(
   host: Returning,
   tokenNetworks: readonly (readonly string[])[],
   holders: readonly Holder[],

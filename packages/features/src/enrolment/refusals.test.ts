@@ -3,7 +3,14 @@ import { X509Certificate } from "node:crypto";
 import { type Authority, hostId, type JoinToken, readJoinToken, signJoinToken, tokenId } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { expect, test } from "vitest";
-import { checkAddress, checkFree, checkRenewal, checkToken, type Holder, type Trust } from "./judge.js";
+import {
+  checkAddress,
+  checkNameAndAddressFree,
+  verifyEnrolledCertificate,
+  checkToken,
+  type Holder,
+  type Trust,
+} from "./judge.js";
 
 const NOW = 1_800_000_000_000;
 const FROM = "10.1.0.5";
@@ -56,7 +63,7 @@ test.each<[string, Holder, string]>([
   ["a router's address", { name: undefined, address: FROM }, "another agent"],
   ["another host's name", { name: "w", address: "10.1.0.6" }, "has the name w"],
 ])("a host may not take %s", (_what, holder, reason) => {
-  expect(() => checkFree({ node, name: "w", address: FROM }, [holder])).toThrow(reason);
+  expect(() => checkNameAndAddressFree({ node, name: "w", address: FROM }, [holder])).toThrow(reason);
 });
 
 test.each([
@@ -68,5 +75,5 @@ test.each([
   ["that is not valid yet", await issuer.pair(signers, { node, inMs: 1000 }), "not valid yet"],
   ["of a revoked host", await issuer.pair(signers, { node: REVOKED_NODE }), "was revoked"],
 ])("a certificate %s is not renewed", (_what, { certificate }, reason) => {
-  expect(() => checkRenewal(new X509Certificate(certificate), trust)).toThrow(reason);
+  expect(() => verifyEnrolledCertificate(new X509Certificate(certificate), trust)).toThrow(reason);
 });

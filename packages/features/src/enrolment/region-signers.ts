@@ -6,7 +6,7 @@
 import { isUpFor, type RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { hostId } from "@patina/security";
-import { ACCESS_RECORDS, recordDeletion, recordRow, recordsById } from "@patina/database";
+import { ACCESS_RECORDS, buildRecordDeletion, buildRecordWrite, recordsById } from "@patina/database";
 import { everySecondsWithoutOverlap } from "@patina/system";
 
 const SIGNER = ACCESS_RECORDS.signer;
@@ -43,5 +43,8 @@ function announcementWrites({ database, nodeId, apiUrl }: Daemon): RowWrite[] {
   if (records.get(nodeId)?.url === apiUrl) return [];
   const members = new Set([nodeId, ...database.members.roster()]);
   const gone = [...records.keys()].filter((node) => !members.has(node));
-  return [...gone.map((node) => recordDeletion(SIGNER, [node])), recordRow(SIGNER, [nodeId], { url: apiUrl })];
+  return [
+    ...gone.map((node) => buildRecordDeletion(SIGNER, [node])),
+    buildRecordWrite(SIGNER, [nodeId], { url: apiUrl }),
+  ];
 }

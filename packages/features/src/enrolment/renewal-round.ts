@@ -50,7 +50,7 @@ export class RenewalRounds {
   }
 
   /** Whether a signer has appeared since the last check. It also updates `#knownSigners`. */
-  hasNewSigner(): boolean {
+  pollForNewSigner(): boolean {
     try {
       const before = this.#knownSigners;
       this.#knownSigners = runningSigners(this.#daemon);

@@ -9,7 +9,7 @@ import { messageOf, must, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { newSeed, systemNow } from "@patina/system";
 import { RenewalRounds } from "./renewal-round.js";
-import { type RenewalPause, isOver, isOverdue, pauseMs, spreadMs } from "./schedule.js";
+import { type RenewalPause, hasPauseElapsed, isRenewalOverdue, pauseMs, spreadMs } from "./schedule.js";
 
 /** The loop polls the clock, because a single long timer would not notice the clock jumping. */
 const POLL_EVERY_MS = 1000;
@@ -44,11 +44,11 @@ export class Renewer {
     while (!signal.aborted) {
       // If a new signer appears during a back-off, replace the back-off with a short random delay.
       const isBackingOff = this.#failures > 0;
-      if (isBackingOff && this.#rounds.hasNewSigner()) {
+      if (isBackingOff && this.#rounds.pollForNewSigner()) {
         this.#failures = 0;
         schedule = { atMs: systemNow().wallMs, pauseMs: spreadMs(this.#daemon.members().length, this.#rng.float()) };
       }
-      if (schedule === undefined || isOver(schedule, systemNow().wallMs)) {
+      if (schedule === undefined || hasPauseElapsed(schedule, systemNow().wallMs)) {
         const atMs = systemNow().wallMs;
         const problem = await this.#rounds.run().catch(messageOf);
         if (signal.aborted) return;
@@ -66,7 +66,7 @@ export class Renewer {
   /** The text of the finding `failing-renewal`, or undefined unless renewal is both failing and overdue. */
   #findingText(): string | undefined {
     const { validFromMs, expiresMs } = must(this.#daemon.credentials, "an enrolled host has a certificate");
-    if (this.#problem === undefined || !isOverdue(validFromMs, systemNow().wallMs)) return undefined;
+    if (this.#problem === undefined || !isRenewalOverdue(validFromMs, systemNow().wallMs)) return undefined;
     return `no signer has renewed this host's certificate, which expires at ${new Date(expiresMs).toISOString()}: ${this.#problem}`;
   }
 }

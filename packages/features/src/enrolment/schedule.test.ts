@@ -1,14 +1,18 @@
 /** The times of renewals, for a region of any size. */
 import { Rng } from "@patina/base";
 import { expect, test } from "vitest";
-import { isDue, isOver, pauseMs, validityAt } from "./schedule.js";
+import { isRenewalDue, hasPauseElapsed, pauseMs, validityAt } from "./schedule.js";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
 test("a certificate is due after a third of its life, and never outlasts its authority", () => {
   const { fromMs, untilMs } = validityAt(0, Infinity);
-  expect([isDue(fromMs, 9 * DAY_MS), isDue(fromMs, 10 * DAY_MS), untilMs]).toEqual([false, true, 30 * DAY_MS]);
+  expect([isRenewalDue(fromMs, 9 * DAY_MS), isRenewalDue(fromMs, 10 * DAY_MS), untilMs]).toEqual([
+    false,
+    true,
+    30 * DAY_MS,
+  ]);
   expect(validityAt(0, DAY_MS).untilMs).toBe(DAY_MS);
 });
 
@@ -34,5 +38,5 @@ test.each([10, 500, 5000])(
 
 test("a clock that is set back does not make the pause longer", () => {
   const asking = { atMs: DAY_MS, pauseMs: 1000 };
-  expect([0, DAY_MS + 999, DAY_MS + 1000].map((nowMs) => isOver(asking, nowMs))).toEqual([true, false, true]);
+  expect([0, DAY_MS + 999, DAY_MS + 1000].map((nowMs) => hasPauseElapsed(asking, nowMs))).toEqual([true, false, true]);
 });

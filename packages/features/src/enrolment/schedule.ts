@@ -24,12 +24,12 @@ export function validityAt(nowMs: number, authorityEndMs: number): Validity {
   return { fromMs: nowMs - BACKDATED_MS, untilMs: Math.min(nowMs + LIFE_MS, authorityEndMs) };
 }
 
-export function isDue(validFromMs: number, nowMs: number): boolean {
+export function isRenewalDue(validFromMs: number, nowMs: number): boolean {
   return nowMs >= validFromMs + RENEW_AFTER_MS;
 }
 
-export function isOverdue(validFromMs: number, nowMs: number): boolean {
-  return isDue(validFromMs + OVERDUE_MS, nowMs);
+export function isRenewalOverdue(validFromMs: number, nowMs: number): boolean {
+  return isRenewalDue(validFromMs + OVERDUE_MS, nowMs);
 }
 
 export interface RenewalPause {
@@ -57,6 +57,6 @@ export function spreadMs(members: number, chance: number): number {
 /**
  * Whether the pause has elapsed. Also true if the clock was set back by more than the pause, which would prolong it.
  */
-export function isOver({ atMs, pauseMs: lengthMs }: RenewalPause, nowMs: number): boolean {
+export function hasPauseElapsed({ atMs, pauseMs: lengthMs }: RenewalPause, nowMs: number): boolean {
   return Math.abs(nowMs - atMs) >= lengthMs;
 }

@@ -21,7 +21,7 @@ import {
   nodeOfKey,
   readEnrolmentRequest,
   readJoinToken,
-  refuseExpired,
+  assertJoinTokenNotExpired,
 } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import type { Context } from "hono";
@@ -29,14 +29,14 @@ import { HostClaims, ipsOf } from "./host-claims.js";
 import {
   checkAddress,
   checkNotRevoked,
-  checkRenewal,
-  checkReturn,
+  verifyEnrolledCertificate,
+  checkExpiredHostMayRenew,
   checkToken,
   mayClaimAddress,
   type Trust,
 } from "./judge.js";
 import { announceSigner, runningSigners } from "./region-signers.js";
-import { isDue, validityAt } from "./schedule.js";
+import { isRenewalDue, validityAt } from "./schedule.js";
 import { type Fleet, type Paths, readSignerFiles } from "./signer-files.js";
 
 /** An application is about 1,200 bytes long. A body above this limit is rejected without being read. */
@@ -80,14 +80,14 @@ export class Signer {
     // whose error would be less helpful. The applicant is a clone if its node is running at an IP that is not its own,
     // and the requested address counts as its own only if it may claim that address.
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
-    await this.#claims.checkNoCopy(node, applicantIps);
+    await this.#claims.checkNotClonedDisk(node, applicantIps);
     checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
     this.#claims.reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
     this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
     const actor = { from, caller: { name: `join token ${token.id}` } };
-    void this.#daemon.events.done(actor, { action: "enrol", subject: name }, `node ${node} at ${address}`);
+    void this.#daemon.events.recordDone(actor, { action: "enrol", subject: name }, `node ${node} at ${address}`);
     return { ...keys, certificate, fleet };
   }
 
@@ -100,12 +100,12 @@ export class Signer {
     if (leaf === undefined)
       throw new AppError("credential-missing", "a renewal needs the host's certificate in its TLS connection");
     const trust = this.#trust();
-    const node = checkRenewal(leaf, trust);
+    const node = verifyEnrolledCertificate(leaf, trust);
     const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
     const hasExpired = trust.nowMs >= expiryOf(leaf);
     if (hasExpired) await this.#checkExpiredRenewal(node, leaf, callerAddressOf(c), fleet);
     const isFromCurrentCa = leaf.verify(new X509Certificate(authority.certificate).publicKey);
-    if (isFromCurrentCa && !isDue(Date.parse(leaf.validFrom), trust.nowMs))
+    if (isFromCurrentCa && !isRenewalDue(Date.parse(leaf.validFrom), trust.nowMs))
       return { ...keys, certificate: leaf.toString() };
     const certificate = await certify(authority, node, hostNamesOf(leaf), leaf.publicKey);
     this.#daemon.log.info({ node, hasExpired }, "a host's certificate was renewed");
@@ -117,8 +117,8 @@ export class Signer {
     checkToken(token, from, trust);
     this.#recordToken(token);
     // An operator may have extended the token beyond the expiry that is written in it.
-    const expiresMs = this.#daemon.access.joinTokens.endOf(token);
-    refuseExpired({ ...token, expiresMs }, trust.nowMs);
+    const expiresMs = this.#daemon.access.joinTokens.expiryMsOf(token);
+    assertJoinTokenNotExpired({ ...token, expiresMs }, trust.nowMs);
   }
 
   /**
@@ -154,7 +154,7 @@ export class Signer {
     const isRemoved = [...database.orders.all().values()].some((orders) => removedNodes(orders).includes(node));
     // Leave out the tokens that have a `defect`, such as a revocation. Expiry is not a defect, so expired tokens count.
     const networks = access.joinTokens.list().flatMap((it) => (it.defect === undefined ? [it.networks] : []));
-    checkReturn({ node, isRemoved, address, ips, from }, networks, this.#claims.holders(fleet));
+    checkExpiredHostMayRenew({ node, isRemoved, address, ips, from }, networks, this.#claims.holders(fleet));
   }
 }
 
@@ -164,7 +164,7 @@ export class Signer {
  */
 export function signersFor(daemon: Daemon, c: Context): string[] | undefined {
   try {
-    checkRenewal(must(secureSocketOf(c).getPeerX509Certificate(), "a certificate"), trustOf(daemon));
+    verifyEnrolledCertificate(must(secureSocketOf(c).getPeerX509Certificate(), "a certificate"), trustOf(daemon));
   } catch {
     return undefined; // The caller learns only that this agent is not a signer.
   }

@@ -46,7 +46,7 @@ export async function machinesAt(
 ): Promise<PastMachines> {
   const slices = new Slices();
   // `present` lists the current machines, with each machine's state in `to`.
-  const present = journal.present(app, MACHINES_MAX + 1);
+  const present = journal.currentMachines(app, MACHINES_MAX + 1);
   const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
   // Undo the changes, newest first, by restoring the state before each change (`from`). A state of null means that the
   // machine did not exist. Other work can run between two pages of changes.
@@ -56,7 +56,7 @@ export async function machinesAt(
     for (const { table, id, from } of entries) states.set(`${table} ${id}`, { id, state: from });
     if (entries.length < UNDONE_PER_STEP) break;
     end = entries.at(-1) ?? end;
-    await slices.next();
+    await slices.yieldToRequests();
   }
   const coverage = coverageOf(journal, region, atMs, atMs);
   if (atMs < journal.completeSinceMs) {

@@ -76,7 +76,7 @@ export class EmptiedAppFinder {
   }
 
   async #catchUp(sinceMs: number): Promise<void> {
-    const slices = new Slices(); // `slices.next()` lets other work run.
+    const slices = new Slices(); // `slices.yieldToRequests()` lets other work run.
 
     // 1. Choose where to start. If too many changes are unread, the oldest are skipped.
     const { first, last } = this.#journal.sequence;
@@ -90,7 +90,7 @@ export class EmptiedAppFinder {
     const { changesPerStep } = this.#limits;
     for (let from = start; from <= last; from += changesPerStep) {
       this.#applyChanges(from, Math.min(last, from + changesPerStep - 1), sinceMs);
-      await slices.next();
+      await slices.yieldToRequests();
     }
 
     // 3. Forget expired candidates, and check whether each unchecked candidate has an endpoint left.
@@ -103,7 +103,7 @@ export class EmptiedAppFinder {
       rowsSincePause += machinesRead + 1; // The app itself counts as a row, since it may have no machines.
       if (rowsSincePause < changesPerStep) continue;
       rowsSincePause = 0;
-      await slices.next();
+      await slices.yieldToRequests();
     }
   }
 
@@ -118,7 +118,7 @@ export class EmptiedAppFinder {
 
   /** Records that changes were skipped. They may have emptied further apps, or given a candidate an endpoint again. */
   #noteSkippedChanges(lastSkippedSeq: number, sinceMs: number): void {
-    const [lastSkipped] = this.#journal.changesOfAll(sinceMs, lastSkippedSeq, lastSkippedSeq);
+    const [lastSkipped] = this.#journal.changesOfAllApps(sinceMs, lastSkippedSeq, lastSkippedSeq);
     // `lastSkipped` is undefined if the change was pruned or precedes `sinceMs`. The result then counts as complete.
     if (lastSkipped !== undefined) this.#losses.markIncompleteUntil(lastSkipped.at);
     for (const loss of this.#losses.byApp.values()) loss.endpointsLeft = "unchecked";
@@ -127,7 +127,7 @@ export class EmptiedAppFinder {
   #applyChanges(firstSeq: number, lastSeq: number, sinceMs: number): void {
     // A new machine matters only if its app is a candidate. Without candidates, skip new rows, such as a bulk load's.
     const withNewRows = this.#losses.byApp.size > 0;
-    const newestFirst = this.#journal.changesOfAll(sinceMs, firstSeq, lastSeq, withNewRows);
+    const newestFirst = this.#journal.changesOfAllApps(sinceMs, firstSeq, lastSeq, withNewRows);
     for (const change of newestFirst.reverse()) this.#losses.apply(change);
     this.#lastReadJson = this.#changeAsJson(lastSeq);
     this.#readUpTo = lastSeq;
@@ -148,6 +148,6 @@ export class EmptiedAppFinder {
 
   #changeAsJson(seq: number): string {
     const sinceAnyTime = 0;
-    return JSON.stringify(this.#journal.changesOfAll(sinceAnyTime, seq, seq));
+    return JSON.stringify(this.#journal.changesOfAllApps(sinceAnyTime, seq, seq));
   }
 }

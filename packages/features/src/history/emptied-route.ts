@@ -29,7 +29,7 @@ function describeUnrecordedColumn(requiredColumns: readonly string[]): string | 
 /** Adds the route. `recorder` writes the history to the journal, a SQLite file. Without it, the history is off. */
 export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
   const { daemon, routes, endpointRules, view } = context;
-  const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
+  const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isSubscribed(app) };
   const limitation = describeUnrecordedColumn(Object.keys(endpointRules.only));
   // A finder remembers how far it has read. If the recorder replaces a damaged journal, a new finder starts over.
   const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();

@@ -4,7 +4,7 @@
  * database. The journal itself is not replicated, because every agent sees every change anyway.
  *
  * Writes accumulate in one transaction until `save`, so that a page touched by many changes is written only once.
- * Commits never wait for the disk. When `hasLongLog` is true, the caller must have the write-ahead log checkpointed and
+ * Commits never wait for the disk. When `needsWalCheckpoint` is true, the caller must have the write-ahead log checkpointed and
  * restarted. That checkpoint makes the syncs that keep a power cut from damaging the file.
  */
 import type { MachineState } from "@patina/endpoints";
@@ -14,7 +14,7 @@ import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
 
 /**
  * The journal's tables:
- * - `present` has each machine's current state, and `changes` has its changes.
+ * - `currentMachines` has each machine's current state, and `changes` has its changes.
  * - `runs` has the runs, which are the periods in which the agent was recording. The time between two runs is a gap.
  * - `complete` has the time at which the history begins.
  * - `level` has a fingerprint of the replica's machine rows at the last save.
@@ -82,7 +82,7 @@ export class HistoryJournal {
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
       this.fingerprint = readFingerprint((sql) => this.#sql(sql), boot);
-      this.beginRun(nowMs);
+      this.beginRecordingPeriod(nowMs);
       this.#db.exec("PRAGMA synchronous = NORMAL");
     } catch (thrown) {
       this.#db.close();
@@ -96,13 +96,13 @@ export class HistoryJournal {
   }
 
   /** Starts a new run. Unsaved changes are discarded, and the time since the last save becomes a gap. */
-  beginRun(nowMs: number): void {
+  beginRecordingPeriod(nowMs: number): void {
     if (this.#db.inTransaction) this.#sql("ROLLBACK").run();
     this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
   }
 
   /** Whether the write-ahead log should be restarted. Read this only while there are no unsaved changes. */
-  get hasLongLog(): boolean {
+  get needsWalCheckpoint(): boolean {
     const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number }[];
     return state !== undefined && state.log >= LOG_PAGES_MAX;
   }
@@ -208,7 +208,7 @@ export class HistoryJournal {
    * Returns all apps' changes numbered `first` to `last`, highest number first. It leaves out changes made before
    * `sinceMs`, and, if `withNewRows` is false, changes that add a machine.
    */
-  changesOfAll(sinceMs: number, first: number, last: number, withNewRows = true): AppChange[] {
+  changesOfAllApps(sinceMs: number, first: number, last: number, withNewRows = true): AppChange[] {
     const where = `seq BETWEEN ? AND ? AND at >= ?${withNewRows ? "" : " AND before NOT NULL"}`;
     const sql = `SELECT app, at, before, after FROM changes WHERE ${where} ORDER BY seq DESC`;
     const rows = this.#sql(sql).raw().all(first, last, sinceMs) as [string, number, string | null, string | null][];
@@ -216,7 +216,7 @@ export class HistoryJournal {
   }
 
   /** Returns an app's current machines, with each one's state in `to`. */
-  present(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {
+  currentMachines(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {
     type Row = [table: string, id: string, value: string];
     const rows = this.#sql("SELECT tbl, id, value FROM present WHERE app = ? LIMIT ?").raw().all(app, limit) as Row[];
     return rows.map(([table, id, value]) => ({ table, id, to: parseState(value) }));
@@ -250,7 +250,7 @@ export class HistoryJournal {
 }
 
 /** True for an error that only a damaged file causes. */
-export function isDamage(thrown: unknown): boolean {
+export function isCorruptionError(thrown: unknown): boolean {
   return thrown instanceof Database.SqliteError && /^SQLITE_(CORRUPT|NOTADB)/.test(thrown.code);
 }
 

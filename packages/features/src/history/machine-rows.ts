@@ -72,7 +72,7 @@ export class MachineRows {
     if (queries?.keyLength !== key.length) return goneAt(table, key, nowMs);
     const [values] = this.#database.read(queries.one, key);
     if (values !== undefined) return observationOf(table, key, values);
-    const stamp = this.#database.apps.stamp(table, key);
+    const stamp = this.#database.apps.rowTimestamp(table, key);
     return goneAt(table, key, stamp === undefined ? nowMs : hlcToMs(stamp));
   }
 }
@@ -82,10 +82,15 @@ const CELLS = 5;
 
 function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: string): Queries {
   const columns = database.columns(table);
-  const names = [database.apps.column(table), "state", database.apps.worker(table, WORKER_COLUMN), addressColumn];
+  const names = [
+    database.apps.appColumn(table),
+    "state",
+    database.apps.workerColumn(table, WORKER_COLUMN),
+    addressColumn,
+  ];
   // A column that the table lacks is selected as NULL, so that every table gives the same layout.
   const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
-  const key = database.apps.key(table).map(quoteName);
+  const key = database.apps.keyColumns(table).map(quoteName);
   const from = quoteName(rowsTable(table));
   const placeholders = key.map(() => "?").join();
   const page = (where: string): string =>

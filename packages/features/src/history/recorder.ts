@@ -14,7 +14,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type ChangedRow, messageOf, safeWallMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { monotonicMs, systemNow } from "@patina/system";
-import { HistoryJournal, isDamage } from "./journal.js";
+import { HistoryJournal, isCorruptionError } from "./journal.js";
 import { RowCopier, ROWS_PER_STEP } from "./row-copier.js";
 import { StepTimer } from "./step-timer.js";
 
@@ -110,7 +110,7 @@ export class Recorder {
     } catch (thrown) {
       const wasClosedDuringRead = journal !== this.#journal;
       if (wasClosedDuringRead) throw notReady(this.#failure);
-      if (!isDamage(thrown)) throw thrown;
+      if (!isCorruptionError(thrown)) throw thrown;
       this.#closeAndRetry(thrown);
       throw notReady(this.#failure);
     }
@@ -139,7 +139,7 @@ export class Recorder {
     // Reopening the journal or an overflow of the queue leads to a scan, which will find these changes anyway.
     if (this.#journal === undefined || this.#copier.hasOverflowed) return;
     this.#copier.enqueue(this.#journal, rows);
-    this.#timer.wakeAfter(GATHER_MS); // This reschedules the next step only if the recorder is idle.
+    this.#timer.runAfterIfIdle(GATHER_MS); // This reschedules the next step only if the recorder is idle.
   }
 
   /**
@@ -187,13 +187,13 @@ export class Recorder {
     // that the journal is complete, and skips its scan. So save a fingerprint only if every row has been copied.
     journal.save(nowMs(), this.#copier.hasRowsLeft ? undefined : this.#copier.replicaFingerprint());
     this.#savedMs = monotonicMs();
-    if (journal.hasLongLog && !this.#isClosing) this.#startWalCheckpoint();
+    if (journal.needsWalCheckpoint && !this.#isClosing) this.#startWalCheckpoint();
   }
 
   /** Has another thread checkpoint and restart the write-ahead log. After a failure, the next save tries again. */
   #startWalCheckpoint(): void {
     this.#walCheckpoint = this.#daemon
-      .restartLogOf(this.#path)
+      .restartWalOf(this.#path)
       .catch((err: unknown) => this.#daemon.log.warn({ err }, "cannot flush the write-ahead log of history.db yet"))
       .finally(() => (this.#walCheckpoint = undefined));
   }
@@ -201,7 +201,7 @@ export class Recorder {
   /** Closes the journal, deletes it if it is damaged, and schedules a retry. Only the first retry follows quickly. */
   #closeAndRetry(thrown: unknown): void {
     const isFirstFailure = this.#failure === undefined;
-    const isDamaged = isDamage(thrown);
+    const isDamaged = isCorruptionError(thrown);
     const reason = messageOf(thrown);
     this.#failure = isDamaged ? `was damaged, and begins anew: ${reason}` : `cannot be written: ${reason}`;
     if (isDamaged) {

@@ -96,7 +96,7 @@ export class RowCopier {
   /** Starts a scan from the beginning, after an overflow or a change of the schema. */
   rescan(journal: HistoryJournal): void {
     // Beginning a new recording period leaves a gap in the history for the discarded changes.
-    if (this.#hasOverflowed) journal.beginRun(this.#nowMs());
+    if (this.#hasOverflowed) journal.beginRecordingPeriod(this.#nowMs());
     this.#scan = this.#scanAllRows(journal);
     this.#hasOverflowed = false;
   }

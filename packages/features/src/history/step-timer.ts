@@ -22,14 +22,14 @@ export class StepTimer {
     this.#timer = setTimeout(this.#step, delayMs).unref();
   }
 
-  /** Like `runAfter`, for when there is no work. `wakeAfter` can replace this wait when new work arrives. */
+  /** Like `runAfter`, for when there is no work. `runAfterIfIdle` can replace this wait when new work arrives. */
   idleFor(delayMs: number): void {
     this.runAfter(delayMs);
     this.#isIdle = true;
   }
 
   /** Reschedules only an idle timer. Otherwise, a steady stream of calls would postpone the step for ever. */
-  wakeAfter(delayMs: number): void {
+  runAfterIfIdle(delayMs: number): void {
     if (this.#isIdle) this.runAfter(delayMs);
   }
 

@@ -97,10 +97,10 @@ export async function changedApps(
   // Keep scanning even after a change from before `sinceMs`. The journal is in order of arrival, but each change has
   // the time of its write. An old change that arrived late can therefore lie between recent changes.
   for (let end = last; end >= lowestSeq; end -= perStep) {
-    const changes = journal.changesOfAll(sinceMs, Math.max(lowestSeq, end - perStep + 1), end);
+    const changes = journal.changesOfAllApps(sinceMs, Math.max(lowestSeq, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
     oldestInLastStepMs = changes.at(-1)?.at;
-    await slices.next(); // Let other work run on the event loop.
+    await slices.yieldToRequests(); // Let other work run on the event loop.
   }
   // The scan may have stopped at `max`. If its last step still found changes since `sinceMs`, the unread part may have
   // more, so the timeline is cut off at `cutOffMs`. Otherwise, `cutOffMs` is undefined.

@@ -11,7 +11,7 @@ import {
   judgeFleet,
   reportedIn,
   tallyOf,
-  withEffects,
+  flattenFindings,
 } from "@patina/health";
 import { Gauge } from "prom-client";
 import type { RegionUnhealthyApps } from "../overview-documents.js";
@@ -24,7 +24,7 @@ export interface ExtraFacts {
   readonly regions?: readonly ClusterFacts[];
 }
 
-export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () => ExtraFacts): void {
+export function registerConditionsGauge(daemon: Daemon, cluster: string, extraFacts: () => ExtraFacts): void {
   new Gauge({
     name: "patina_conditions",
     help: "The findings of `patina status` that this agent sees by itself, by finding, severity and the cluster that they are about. Counts agents or apps.",
@@ -53,7 +53,7 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
 function individualFindings(roots: readonly Finding[]): Finding[] {
   const isSummary = ({ name, count, effects }: Finding): boolean =>
     count > 1 && effects.some((child) => child.name === name);
-  return withEffects(roots).filter((finding) => !isSummary(finding));
+  return flattenFindings(roots).filter((finding) => !isSummary(finding));
 }
 
 /** Describes this agent's cluster: the state of each member, and the findings that this agent reports about itself. */

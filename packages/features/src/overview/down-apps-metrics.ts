@@ -6,7 +6,7 @@ import type { Daemon } from "@patina/daemon";
 import { Gauge } from "prom-client";
 import { lazy } from "../on-demand.js";
 import type { FleetSource } from "./fleet-source.js";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 import { RECENT_MS } from "./region-lists.js";
 
 const COUNT_EVERY_MS = 10_000;
@@ -17,7 +17,7 @@ const COUNT_EVERY_MS = 10_000;
 const REPORTED_FOR_MS = 300_000;
 
 /** Registers the metric. It has no sample while `count` returns undefined. */
-export function watchDownApps(daemon: Daemon, count: () => number | undefined): void {
+export function registerDownAppsGauge(daemon: Daemon, count: () => number | undefined): void {
   new Gauge({
     name: "patina_down_apps",
     help: "Apps that should be running and have no healthy machine in any region. A router reports what it counted after the previous scrape. In a standalone fleet, one worker reports it.",
@@ -31,24 +31,24 @@ export function watchDownApps(daemon: Daemon, count: () => number | undefined): 
 }
 
 /**
- * Returns a router's `count` function for `watchDownApps`. Counting queries every region, and a scrape must not wait
+ * Returns a router's `count` function for `registerDownAppsGauge`. Counting queries every region, and a scrape must not wait
  * for the regions. Each scrape therefore gets the previous count, and starts a new count in the background.
  */
-export function countAfterScrapes(source: FleetSource): () => number | undefined {
+export function backgroundDownAppCounter(source: FleetSource): () => number | undefined {
   const isUnreachable = async (region: string): Promise<boolean> => source.agents.isLost(region);
   const loadFleetApps = lazy(
     async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent: isUnreachable }),
   );
-  // `Latest` keeps this function's last result, and runs it at most once per `COUNT_EVERY_MS`.
-  const latestCount = new Latest(async () => {
-    // `hurt` counts the unhealthy apps, and waits up to `RECENT_MS` for the result.
-    const { down, uncounted } = await (await loadFleetApps()).hurt(RECENT_MS);
+  // `CachedRequest` keeps this function's last result, and runs it at most once per `COUNT_EVERY_MS`.
+  const latestCount = new CachedRequest(async () => {
+    // `countUnhealthy` counts the unhealthy apps, and waits up to `RECENT_MS` for the result.
+    const { down, uncounted } = await (await loadFleetApps()).countUnhealthy(RECENT_MS);
     // If some regions could not be counted, zero would wrongly claim that no app is down.
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;
   }, COUNT_EVERY_MS);
   return () => {
     // This starts a new count if one is due, without waiting for it.
-    if (source.index.isLoaded) void latestCount.refresh(0);
+    if (source.index.isLoaded) void latestCount.refreshIfDue(0);
     return latestCount.ageMs < REPORTED_FOR_MS ? latestCount.last?.value : undefined;
   };
 }

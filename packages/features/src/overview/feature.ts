@@ -11,8 +11,8 @@ import { factsOfRegion } from "@patina/health";
 import type { GlobalContext, RegionalContext, StandaloneRegion } from "../context.js";
 import { assertStandalone, uiSections } from "../dashboard-access.js";
 import { lazy } from "../on-demand.js";
-import { watchConditions } from "./conditions-metrics.js";
-import { countAfterScrapes, watchDownApps } from "./down-apps-metrics.js";
+import { registerConditionsGauge } from "./conditions-metrics.js";
+import { backgroundDownAppCounter, registerDownAppsGauge } from "./down-apps-metrics.js";
 import { addFleetRoutes } from "./fleet-routes.js";
 import type { FleetSource } from "./fleet-source.js";
 import { type Overview, overviewOf } from "./overview.js";
@@ -44,9 +44,9 @@ function addRouterMetrics({ daemon, regions, agents }: GlobalContext, regionSour
     const failure = agents.isLost(region) ? "this router counts it as lost" : null;
     return factsOfRegion({ region, ...regionSource.knownStateOf(region), failure, report: null });
   };
-  watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
+  registerConditionsGauge(daemon, "global", () => ({ regions: regions().map(factsOf) }));
   // A scrape must not wait for the regions, so it gets the previous count and triggers the next one.
-  watchDownApps(daemon, countAfterScrapes(regionSource));
+  registerDownAppsGauge(daemon, backgroundDownAppCounter(regionSource));
 }
 
 export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
@@ -56,7 +56,7 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
     const { name: region } = daemon.database.cluster;
     const ownClusterReports = overviewOf(daemon, routers);
     // Register the gauge of health warnings. `hurt` lists the region's unhealthy apps, if this worker has counted them.
-    watchConditions(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
+    registerConditionsGauge(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
     serve(routes, API.getClusterReport, async (c) => {
       const reporter = await ownClusterReports.reporter();
       return reporter.report(c.req.query("workers") === "true", c.req.query("named"));
@@ -85,7 +85,7 @@ function serveStandaloneFleet(
 ): void {
   const { daemon, routes, view, endpointRules, knownUnhealthyApps } = context;
   // No other region can serve an app, so every app that is unhealthy in this region is down.
-  watchDownApps(daemon, () => {
+  registerDownAppsGauge(daemon, () => {
     const unhealthy = standalone.isStandalone() ? knownUnhealthyApps?.() : undefined;
     return unhealthy && Object.values(unhealthy.byCause).flat().length;
   });

@@ -10,7 +10,7 @@ import { type AppPlace, appStateOf, AppTally, type UnhealthyApps } from "@patina
 import { groupOf, namesForPage } from "./app-paging.js";
 import type { AppsQuestion } from "./apps-question.js";
 import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS } from "./region-lists.js";
 import { type AppListSource, UnhealthyAppLists } from "./unhealthy-app-lists.js";
 
@@ -40,7 +40,7 @@ export class FleetApps {
   readonly #source: FleetAppsParts;
   readonly #regionLists: UnhealthyAppLists;
   /** Caches the last count. Its `refresh` counts again, at most once per `COUNT_EVERY_MS`. */
-  readonly #latestCount = new Latest(async () => this.#count(), COUNT_EVERY_MS);
+  readonly #latestCount = new CachedRequest(async () => this.#count(), COUNT_EVERY_MS);
 
   constructor(parts: FleetAppsParts) {
     this.#source = parts;
@@ -50,7 +50,7 @@ export class FleetApps {
   /**
    * Returns the totals of unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a new count.
    */
-  async hurt(patienceMs: number): Promise<UnhealthyApps> {
+  async countUnhealthy(patienceMs: number): Promise<UnhealthyApps> {
     return (await this.#recentCount(patienceMs)).hurt;
   }
 
@@ -90,7 +90,7 @@ export class FleetApps {
   async #recentCount(patienceMs: number): Promise<HealthCount> {
     const hasRecentCount = this.#latestCount.ageMs < RECENT_MS;
     const waitMsMax = hasRecentCount ? patienceMs : RECENT_MS;
-    await this.#latestCount.refresh(waitMsMax);
+    await this.#latestCount.refreshIfDue(waitMsMax);
     const { last, failure } = this.#latestCount;
     if (last !== undefined && failure === null) return last.value;
     // Counting has failed or never finished, so report no unhealthy apps, and every region as uncounted.

@@ -16,7 +16,7 @@ import {
 import type { View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import type { FleetSource } from "./fleet-source.js";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
 
 type RegionList = Answer<typeof API.listEmptiedApps>;
@@ -33,13 +33,13 @@ export interface Emptied {
 interface Parts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
   /** Whether the region is unreachable. */
   readonly isSilent: (region: string) => Promise<boolean>;
-  readonly view: Pick<View, "isFollowed">;
+  readonly view: Pick<View, "isSubscribed">;
 }
 
 export class FleetEmptied {
   readonly #source: Parts;
-  /** Caches each region's last list. A `Latest` fetches its list again at most once per `COUNT_EVERY_MS`. */
-  readonly #listByRegion = new LRUCache<string, Latest<RegionList>>({ max: REGIONS_MAX });
+  /** Caches each region's last list. A `CachedRequest` fetches its list again at most once per `COUNT_EVERY_MS`. */
+  readonly #listByRegion = new LRUCache<string, CachedRequest<RegionList>>({ max: REGIONS_MAX });
 
   constructor(parts: Parts) {
     this.#source = parts;
@@ -50,10 +50,10 @@ export class FleetEmptied {
     const requests = this.#source.indexedRegions().map(async (region) => {
       const latestList =
         this.#listByRegion.get(region) ??
-        new Latest<RegionList>(async () => this.#fetchLongestHistory(region), COUNT_EVERY_MS);
+        new CachedRequest<RegionList>(async () => this.#fetchLongestHistory(region), COUNT_EVERY_MS);
       this.#listByRegion.set(region, latestList);
       // Every region is asked, but an unreachable one is not waited for.
-      const refreshed = latestList.refresh(REGION_PATIENCE_MS);
+      const refreshed = latestList.refreshIfDue(REGION_PATIENCE_MS);
       if (!(await this.#source.isSilent(region))) await refreshed;
     });
     await Promise.all(requests);
@@ -97,7 +97,7 @@ export class FleetEmptied {
         .some((it) => it.class === "serving" && !regions.includes(it.region));
       // An app that a client subscribes to at this agent is in demand, whatever the regions have reported.
       if (!isServedElsewhere && !unhealthy.has(app))
-        apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
+        apps.push(view.isSubscribed(app) ? { ...emptied, inDemand: true } : emptied);
     });
     apps.sort(byUrgency);
     const summary = { ...summariseEmptied(apps), isWhole, unchecked };

@@ -10,7 +10,7 @@ import type { ClusterReport, RegionOverview } from "../overview-documents.js";
 /** Which regions run each app. */
 export interface AppMap {
   readonly size: number;
-  appsIn(region: string): number;
+  appCountIn(region: string): number;
   /** Returns the next `count` app names after `after`, in sorted order. */
   appsAfter(after: string, count: number): readonly string[];
   /** Returns the app's regions, each with the `class` `serving` or `standby`. */

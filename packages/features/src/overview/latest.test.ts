@@ -1,6 +1,6 @@
 /** What callers get while a shared request is under way. */
 import { expect, test } from "vitest";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 
 test.each([
   [2000, "down"],
@@ -9,9 +9,9 @@ test.each([
   let nowMs = 0;
   const ask = async (): Promise<string> =>
     nowMs === 0 ? Promise.reject(new Error("down")) : new Promise(() => undefined);
-  const latest = new Latest(ask, 1000, () => nowMs);
-  await latest.refresh(1000);
+  const latest = new CachedRequest(ask, 1000, () => nowMs);
+  await latest.refreshIfDue(1000);
   nowMs = laterMs;
-  await latest.refresh(0);
+  await latest.refreshIfDue(0);
   expect(latest.failure).toBe(failure);
 });

@@ -12,7 +12,7 @@ import { monotonicMs } from "@patina/system";
  */
 const FAILURE_KEPT_MS = 5000;
 
-export class Latest<T> {
+export class CachedRequest<T> {
   /** The last successful result. It is kept when a later request fails. */
   last: { readonly value: T; readonly atMs: number; readonly tookMs: number } | undefined;
   /** Why the last request failed, or null if it did not. */
@@ -41,7 +41,7 @@ export class Latest<T> {
   }
 
   /** Starts a request if one is due, and waits until it finishes or has been running for `patienceMs`. */
-  async refresh(patienceMs: number): Promise<void> {
+  async refreshIfDue(patienceMs: number): Promise<void> {
     if (this.#running === undefined && this.#nowMs() - this.#requestStartedMs >= this.#everyMs) {
       this.#requestStartedMs = this.#nowMs();
       if (this.#requestStartedMs - this.#failedMs > FAILURE_KEPT_MS) this.failure = null;

@@ -50,7 +50,7 @@ export class OverviewData {
       .map(async (region) => this.#overview(region, "summary"));
     const [regions, unhealthyApps, routers] = await Promise.all([
       Promise.all(overviews),
-      this.apps.hurt(PATIENCE_MS), // Waits briefly for a new count of unhealthy apps, or uses a recent count.
+      this.apps.countUnhealthy(PATIENCE_MS), // Waits briefly for a new count of unhealthy apps, or uses a recent count.
       this.#source.routers(),
     ]);
     const { addressColumn, only } = this.#source.endpointRules;
@@ -106,7 +106,7 @@ export class OverviewData {
     const waiting = failure === null ? undefined : await this.backups.waitingReason(region);
     return {
       region,
-      apps: appIndex.appsIn(region),
+      apps: appIndex.appCountIn(region),
       ...knownStateOf(region),
       report,
       failure,

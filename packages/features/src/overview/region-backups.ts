@@ -7,7 +7,7 @@ import { API } from "@patina/contract";
 import { systemNow } from "@patina/system";
 import { LRUCache } from "lru-cache";
 import type { RestorePoints, RestorePreview } from "../overview-documents.js";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 import { KEPT_MAX, PATIENCE_MS, type RegionReports } from "./region-reports.js";
 import type { RestorePointReader } from "./restore-points.js";
 
@@ -21,7 +21,7 @@ const WHOLE_LIST = "";
 export class RegionBackups {
   readonly #regions: RegionReports;
   readonly #openOwnStore: () => Promise<RestorePointReader>;
-  readonly #waitingReasons = new LRUCache<string, Latest<string | undefined>>({ max: KEPT_MAX });
+  readonly #waitingReasons = new LRUCache<string, CachedRequest<string | undefined>>({ max: KEPT_MAX });
   readonly #storeResults = new LRUCache<string, Promise<object>>({ max: KEPT_MAX, ttl: RESTORE_POINTS_EVERY_MS });
 
   constructor(regions: RegionReports, openOwnStore: () => Promise<RestorePointReader>) {
@@ -75,11 +75,11 @@ export class RegionBackups {
    * is usually this agent's too.
    */
   async waitingReason(region: string): Promise<string | undefined> {
-    const read = async () => (await this.#openOwnStore()).waiting(region, systemNow().wallMs);
-    const cachedReason = this.#waitingReasons.get(region) ?? new Latest(read, WAITING_EVERY_MS);
+    const read = async () => (await this.#openOwnStore()).startupWaitReason(region, systemNow().wallMs);
+    const cachedReason = this.#waitingReasons.get(region) ?? new CachedRequest(read, WAITING_EVERY_MS);
     this.#waitingReasons.set(region, cachedReason);
     // This reads the store again if the interval has passed, and waits at most `PATIENCE_MS` for it.
-    await cachedReason.refresh(PATIENCE_MS);
+    await cachedReason.refreshIfDue(PATIENCE_MS);
     // If the store is slow or failing, the previous result is shown for one more interval.
     const isRecent = cachedReason.ageMs < 2 * WAITING_EVERY_MS;
     return isRecent ? cachedReason.last?.value : undefined;

@@ -1,7 +1,7 @@
 /**
  * The dashboard and `patina status` count the fleet's unhealthy apps by collecting a list from every region. This file
  * has the limits of that work. The lists can be very long, so it also has loops that process them in batches, and let
- * the agent serve lookups in between (`slices.next()`).
+ * the agent serve lookups in between (`slices.yieldToRequests()`).
  */
 import { Slices } from "@patina/system";
 import type { AppMap } from "./fleet-source.js";
@@ -22,7 +22,7 @@ const APPS_PER_BATCH = 500;
 export async function forEachInBatches<T>(apps: readonly T[], work: (app: T) => void): Promise<void> {
   const slices = new Slices();
   for (const [at, app] of apps.entries()) {
-    if (at % APPS_PER_BATCH === APPS_PER_BATCH - 1) await slices.next();
+    if (at % APPS_PER_BATCH === APPS_PER_BATCH - 1) await slices.yieldToRequests();
     work(app);
   }
 }
@@ -35,6 +35,6 @@ export async function* appNameBatches(map: AppMap, after = ""): AsyncGenerator<r
     const names = map.appsAfter(last, APPS_PER_BATCH);
     yield names;
     last = names.at(-1);
-    await slices.next();
+    await slices.yieldToRequests();
   }
 }

@@ -47,7 +47,7 @@ export class RegionMap implements AppMap {
     await this.#reading;
   }
 
-  appsIn(region: string): number {
+  appCountIn(region: string): number {
     return region === this.#region ? this.size : 0;
   }
 

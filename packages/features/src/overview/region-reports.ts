@@ -9,7 +9,7 @@ import { API } from "@patina/contract";
 import { LRUCache } from "lru-cache";
 import type { ClusterReport, RegionOverview } from "../overview-documents.js";
 import type { FleetSource } from "./fleet-source.js";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 
 const REPORT_EVERY_MS = 1000;
 /** How long a caller waits for a fresh report before it gets the previous one, together with its age. */
@@ -23,8 +23,8 @@ export type ReportDetail = "summary" | "with-workers";
 
 export class RegionReports {
   readonly #source: FleetSource;
-  /** A `Latest` keeps a request's last result. Its `refresh(ms)` asks again if that is due, and waits at most `ms`. */
-  readonly #reports = new LRUCache<string, Latest<ClusterReport>>({ max: KEPT_MAX });
+  /** A `CachedRequest` keeps a request's last result. Its `refreshIfDue(ms)` asks again if that is due, and waits at most `ms`. */
+  readonly #reports = new LRUCache<string, CachedRequest<ClusterReport>>({ max: KEPT_MAX });
 
   constructor(source: FleetSource) {
     this.#source = source;
@@ -38,9 +38,9 @@ export class RegionReports {
         client.call(API.getClusterReport, { query: { workers: detail === "with-workers" } }),
       );
     const key = `${region} ${detail}`;
-    const latestReport = this.#reports.get(key) ?? new Latest(ask, REPORT_EVERY_MS);
+    const latestReport = this.#reports.get(key) ?? new CachedRequest(ask, REPORT_EVERY_MS);
     this.#reports.set(key, latestReport);
-    await latestReport.refresh(PATIENCE_MS);
+    await latestReport.refreshIfDue(PATIENCE_MS);
     const { last, ageMs, pendingMs } = latestReport;
     // Without an error, a region still counts as unreachable if the current request is taking too long, or if the
     // router has lost contact with it and the last report is old.

@@ -6,11 +6,11 @@
 import { AppError, must } from "@patina/base";
 import {
   listCheckpoints,
-  newestGeneration,
+  highestGenerationInUse,
   type ObjectStore,
   readChain,
   readProofs,
-  readWaiting,
+  readWaitingReason,
 } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
 import type { RestorePoints, RestorePreview } from "../overview-documents.js";
@@ -67,10 +67,10 @@ export class RestorePointReader {
    * Returns why agents that have no data are waiting to start. They open no port, so they write the reason to the
    * store.
    */
-  async waiting(cluster: string, nowMs: number): Promise<string | undefined> {
+  async startupWaitReason(cluster: string, nowMs: number): Promise<string | undefined> {
     const objects = this.#open();
-    const generation = Math.max(1, await newestGeneration(objects, cluster));
-    return (await readWaiting(objects, cluster, { generation, nowMs }))?.reason;
+    const generation = Math.max(1, await highestGenerationInUse(objects, cluster));
+    return (await readWaitingReason(objects, cluster, { generation, nowMs }))?.reason;
   }
 
   #open(): ObjectStore {

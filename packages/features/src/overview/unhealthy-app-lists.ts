@@ -7,7 +7,7 @@ import { API } from "@patina/contract";
 import { LRUCache } from "lru-cache";
 import type { RegionUnhealthyApps } from "../overview-documents.js";
 import type { FleetSource } from "./fleet-source.js";
-import { Latest } from "./latest.js";
+import { CachedRequest } from "./latest.js";
 import { COUNT_EVERY_MS, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
 import { UnreachableApps } from "./unreachable-apps.js";
 
@@ -19,8 +19,8 @@ export interface AppListSource extends Pick<FleetSource, "map" | "indexedRegions
 export class UnhealthyAppLists {
   readonly #source: AppListSource;
   readonly #unreachableApps: UnreachableApps;
-  /** Each region's last response. `refresh(ms)` asks again if that is due, and waits at most `ms`. */
-  readonly #responses = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
+  /** Each region's last response. `refreshIfDue(ms)` asks again if that is due, and waits at most `ms`. */
+  readonly #responses = new LRUCache<string, CachedRequest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
 
   constructor(source: AppListSource) {
     this.#source = source;
@@ -33,10 +33,10 @@ export class UnhealthyAppLists {
     const unreachable: string[] = [];
     const requests = indexedRegions().map(async (region) => {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
-      const response = this.#responses.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
+      const response = this.#responses.get(region) ?? new CachedRequest(ask, COUNT_EVERY_MS);
       this.#responses.set(region, response);
       // Every region is asked, but an unreachable one is not waited for.
-      const refreshed = response.refresh(REGION_PATIENCE_MS);
+      const refreshed = response.refreshIfDue(REGION_PATIENCE_MS);
       if (await isUnreachable(region)) unreachable.push(region);
       else await refreshed;
       const recentList = response.ageMs < RECENT_MS ? response.last?.value : undefined;

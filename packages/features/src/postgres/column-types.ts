@@ -47,6 +47,6 @@ export const COLUMN_TYPES: readonly ColumnType[] = [
 ];
 
 /** Returns the type that clients are told: `float8` for `numeric`, and `text` for any type not listed above. */
-export function announcedFor(type: string): ColumnType {
+export function wireTypeOf(type: string): ColumnType {
   return COLUMN_TYPES.find(({ name }) => name === (type === "numeric" ? "float8" : type)) ?? TEXT;
 }

@@ -4,7 +4,7 @@
  * defaults.
  */
 import type { Socket } from "node:net";
-import type { Requester, RequestHandle, Lease } from "@patina/api";
+import type { Requester, RequestHandle, AdmittedRequest } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
@@ -58,7 +58,7 @@ export interface PostgresAgent {
   /** False until the agent has caught up with its cluster. Before that, any row may be missing. */
   hasCaughtUp(): boolean;
   /** Authenticates a client, and throws if it may not read. */
-  admit(caller: Caller): Promise<Lease>;
+  admit(caller: Caller): Promise<AdmittedRequest>;
   /** Compiles a query into SQLite's SQL and runs it, both in a child process. */
   query(statement: Statement, asker: Requester): Promise<Rows>;
   /** Returns random bytes, for the key with which a client can cancel its queries. */

@@ -5,15 +5,15 @@
  */
 import { AppError } from "@patina/base";
 
-export function refusal(state: string, cause: string, hint: string): AppError {
+export function sqlStateError(state: string, cause: string, hint: string): AppError {
   return new AppError("sql-error", cause, { hint, details: { state } });
 }
 
 /** The error for SQL that is valid in PostgreSQL, but for which the listener cannot produce the same result. */
 export function unsupported(what: string, hint = "Use the SQL that ops/guide/integrate/postgres.md lists."): AppError {
-  return refusal("0A000", `${what} is not supported`, hint);
+  return sqlStateError("0A000", `${what} is not supported`, hint);
 }
 
 export function tooComplex(what: string): AppError {
-  return refusal("54001", `the statement ${what}`, "Split it, or pass a long list as one array: = ANY($1).");
+  return sqlStateError("54001", `the statement ${what}`, "Split it, or pass a long list as one array: = ANY($1).");
 }

@@ -53,7 +53,7 @@ async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearc
   const isAll = query.get("all") === "true";
   const texts: string[] = [];
   for (const target of prometheusTargets(catalog, { apps, regions, port, isAll, mayHave: source.mayHave })) {
-    if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await slices.next();
+    if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await slices.yieldToRequests();
   }
   return `[${texts.join()}]`;
 }

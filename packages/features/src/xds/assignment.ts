@@ -16,7 +16,7 @@ import type { HostNames } from "../host-names.js";
 import { HostNameWait } from "./host-name-wait.js";
 import { localitiesOf } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
-import type { Readings } from "./readings.js";
+import type { NameInterpretations } from "./readings.js";
 import { ReturnedRegions } from "./returned-regions.js";
 
 /** A list that could not be built is retried after this time. */
@@ -40,7 +40,7 @@ export interface AssignmentContext {
 interface RequestedList {
   readonly name: string;
   /** The apps that the name may mean. `db.service.consul` is an app of that name, or Consul's name for the app `db`. */
-  readonly readings: Readings;
+  readonly readings: NameInterpretations;
   readonly clientRegion: string | undefined;
 }
 
@@ -129,7 +129,7 @@ export class Assignment {
     if (isWaiting || localities === undefined) return;
 
     // A region that has come back gets a new locality name, which makes clients reconnect to it.
-    const renamedLocalities = this.#returnedRegions.named(localities, clock.now().wallMs);
+    const renamedLocalities = this.#returnedRegions.trackAndRename(localities, clock.now().wallMs);
     const encoded = encodeAssignment(name, renamedLocalities);
     // Keep the old array if the contents are equal. Each client's stream treats a different array object as a change.
     if (this.#encoded === undefined || Buffer.compare(encoded, this.#encoded) !== 0) this.#encoded = encoded;
@@ -140,7 +140,7 @@ export class Assignment {
 }
 
 /** Watches every app that a name may mean. If one watch throws, the other watches are cancelled. */
-function watchApps(view: View, readings: Readings, listener: () => void): Cancel[] {
+function watchApps(view: View, readings: NameInterpretations, listener: () => void): Cancel[] {
   const cancels: Cancel[] = [];
   try {
     for (const { app } of readings) cancels.push(view.watch(app, listener, "endpoints"));
@@ -152,8 +152,11 @@ function watchApps(view: View, readings: Readings, listener: () => void): Cancel
 }
 
 /** Returns the first reading whose app exists or is still loading, or else the last reading, with its snapshot. */
-function resolveName(view: View, [reading, next, ...more]: Readings): { reading: ConsulName; snapshot: AppSnapshot } {
-  const snapshot = view.peek(reading.app, "endpoints");
+function resolveName(
+  view: View,
+  [reading, next, ...more]: NameInterpretations,
+): { reading: ConsulName; snapshot: AppSnapshot } {
+  const snapshot = view.subscribeAndRead(reading.app, "endpoints");
   if (next === undefined) return { reading, snapshot };
   const mayExist = snapshot.isPending || snapshot.placement.regions.length > 0;
   return mayExist ? { reading, snapshot } : resolveName(view, [next, ...more]);

@@ -10,7 +10,7 @@ import type { Cancel } from "@patina/view";
 import { HostNames } from "../host-names.js";
 import type { AddressRewriter } from "../own-name.js";
 import { Assignment, type AssignmentContext } from "./assignment.js";
-import { type Readings, readingsOf } from "./readings.js";
+import { type NameInterpretations, interpretationsOf } from "./readings.js";
 import { UpdateQueue } from "./update-queue.js";
 
 export const defaultAssignmentLimits = {
@@ -74,7 +74,7 @@ export class Assignments {
     clientRegion: string | undefined,
     callerId: string,
     listener: () => void,
-    readings: Readings = readingsOf(name),
+    readings: NameInterpretations = interpretationsOf(name),
   ): Subscription {
     const key = JSON.stringify([name, clientRegion, readings.map((it) => it.app)]);
     const assignment = this.#assignments.get(key) ?? this.#create({ name, clientRegion, readings }, callerId);

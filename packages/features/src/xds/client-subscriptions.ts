@@ -9,7 +9,7 @@
 import { type AppError, asAppError } from "@patina/base";
 import type { Cancel, Clock } from "@patina/view";
 import type { Assignments, Subscription } from "./assignments.js";
-import { allowedReadings } from "./readings.js";
+import { allowedInterpretations } from "./readings.js";
 
 /** Lists beyond this size go into the next response. gRPC clients accept at most 4 MiB. */
 const RESPONSE_BYTES_MAX = 1 << 20;
@@ -113,7 +113,7 @@ export class ClientSubscriptions {
         onDue();
       };
       // `db.service.consul` can mean an app of that very name, or the app `db`. Keep what the caller may look up.
-      const possibleApps = allowedReadings(name, assertMayAsk);
+      const possibleApps = allowedInterpretations(name, assertMayAsk);
       const subscription = assignments.subscribe(name, this.clientRegion, share, onChanged, possibleApps);
       this.#subscribed.set(name, { subscription, cameWithList });
       this.#changedNames.add(name);

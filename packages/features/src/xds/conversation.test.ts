@@ -32,14 +32,14 @@ async function serve(apps: readonly string[], parts: Partial<AssignmentParts> = 
   onTestFinished(region.close);
   for (const [at, app] of apps.entries()) region.place(app, [{ id: at, address: `10.0.0.${at}:80` }]);
   const { view } = region.router;
-  const found = (): unknown[] => apps.map((app) => view.peek(app, "endpoints").endpoints()?.length);
+  const found = (): unknown[] => apps.map((app) => view.subscribeAndRead(app, "endpoints").endpoints()?.length);
   await expect.poll(found, { timeout: 20_000 }).toEqual(apps.map(() => 1));
   const assignments = new Assignments({ view, rules, clock, onFault: () => undefined, ...parts });
   onTestFinished(() => assignments.close());
   const client = (share: string, ...names: string[]) => {
     const [got, unserved]: [string[], string[]] = [[], []];
     const onDue = (): void => {
-      for (let it = conversation.next(); it !== undefined; it = conversation.next())
+      for (let it = conversation.takeNextResponse(); it !== undefined; it = conversation.takeNextResponse())
         got.push(
           ...(Buffer.from(it)
             .toString()
@@ -49,7 +49,7 @@ async function serve(apps: readonly string[], parts: Partial<AssignmentParts> = 
     const onUnserved = (name: string): void => void unserved.push(name);
     const idle = { assertMayAsk: () => undefined, onRefusal: () => undefined };
     const conversation = new Conversation("e", { assignments, clock, share, onDue, onUnserved, ...idle });
-    conversation.take({
+    conversation.handleRequest({
       node: null,
       typeUrl: TYPE.assignment,
       resourceNames: names,

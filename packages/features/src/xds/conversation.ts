@@ -4,7 +4,7 @@
  * all wanted names of one type. A gRPC client that calls `web` asks for the listener `web`, then for the cluster `web`,
  * and then for its assignment, which is the endpoint list. Only assignments ever change.
  *
- * `serve-stream.ts` passes requests to `take`, and fetches responses from `next`. Responses are never queued, so a slow
+ * `serve-stream.ts` passes requests to `handleRequest`, and fetches responses from `takeNextResponse`. Responses are never queued, so a slow
  * client simply gets the latest lists when it reads again.
  */
 import { AppError } from "@patina/base";
@@ -51,7 +51,7 @@ export class Conversation {
   }
 
   /** Processes one request from the client. Throws `bad-request` and `too-many`. */
-  take(request: DiscoveryRequest): void {
+  handleRequest(request: DiscoveryRequest): void {
     assertServable(request);
     const isFirstRequest = this.#namesByType.size === 0;
     if (isFirstRequest) this.#noteIdentity(request);
@@ -60,7 +60,7 @@ export class Conversation {
   }
 
   /** Returns the next response, or undefined if the client is up to date. */
-  next(): Uint8Array | undefined {
+  takeNextResponse(): Uint8Array | undefined {
     for (const [type, encode] of STATIC_RESOURCES)
       if (this.#unsentStaticTypes.delete(type)) return this.#response(type, this.#requestedNames(type).map(encode));
     const lists = this.#subscriptions.takeChangedLists();

@@ -7,7 +7,7 @@ import { addressSchema, type Feature } from "@patina/daemon";
 import { Counter, Gauge } from "prom-client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.js";
-import { addressesForOthers } from "../own-name.js";
+import { createLoopbackRewriter } from "../own-name.js";
 
 const sections = {
   xds: z
@@ -54,7 +54,15 @@ export const xds: Feature<RegionalContext, typeof sections> = {
       name: "xds.address",
       ...config.xds,
       protocol: (auth) =>
-        xdsProtocol({ auth, view, ownRegion, rules, meters, log: daemon.log, forOthers: addressesForOthers(daemon) }),
+        xdsProtocol({
+          auth,
+          view,
+          ownRegion,
+          rules,
+          meters,
+          log: daemon.log,
+          forOthers: createLoopbackRewriter(daemon),
+        }),
     });
   },
 };

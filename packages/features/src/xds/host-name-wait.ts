@@ -23,7 +23,7 @@ export class HostNameWait {
       this.#state = "none";
       return false;
     }
-    const pendingLookups = this.#resolver.firstLookups([...hostNames]);
+    const pendingLookups = this.#resolver.pendingFirstLookups([...hostNames]);
     if (pendingLookups === undefined) return false;
     this.#state = "waiting";
     void pendingLookups.then(() => {

@@ -6,7 +6,7 @@
 import { type IncomingHttpHeaders, performServerHandshake, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { Lease, Protocol } from "@patina/api";
+import type { AdmittedRequest, Protocol } from "@patina/api";
 import { AppError, asAppError } from "@patina/base";
 import type { ListenerAuth } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -78,7 +78,7 @@ async function admit(
   socket: Socket,
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
-): Promise<Lease> {
+): Promise<AdmittedRequest> {
   if (headers[":path"] !== METHOD)
     throw new AppError("bad-request", `this listener has only the method ${METHOD}`, {
       hint: "Use `ads_config` with the `api_type` GRPC, as in ops/guide/integrate/xds.md.",

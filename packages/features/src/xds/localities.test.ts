@@ -66,7 +66,8 @@ test("a lost region comes last, and has machines only as the last resort", () =>
 test("a region returns under a new name after each loss", () => {
   const [returns, some] = [new ReturnedRegions(), [{ ip: "10.0.0.1", port: 1, isHealthy: true }]];
   const names = [some, [], some, some, [], some].map(
-    (targets, wallMs) => returns.named([{ region: "iad", priority: 0, weight: 1, targets }], wallMs)[0]?.subZone,
+    (targets, wallMs) =>
+      returns.trackAndRename([{ region: "iad", priority: 0, weight: 1, targets }], wallMs)[0]?.subZone,
   );
   expect(names).toEqual([undefined, undefined, "return-2", "return-2", "return-2", "return-5"]);
 });

@@ -6,7 +6,7 @@
  * `callerList` chooses the machines and orders the regions for the client. This file adapts its result to xDS.
  */
 import type { ConsulName } from "@patina/endpoints";
-import { type CallerList, callerList, type KnownApp, type Question, type Viewpoint } from "@patina/placement";
+import { type CallerList, callerList, type KnownApp, type EndpointSelection, type Viewpoint } from "@patina/placement";
 import { LocalityTargets } from "./locality-targets.js";
 import { type Locality, type RegionTargets, weightedLocalities } from "./weighted-localities.js";
 
@@ -43,7 +43,7 @@ export function localitiesOf(
  * The name that a client requests has a scope: all regions (`shared`), the local region (`own`), or one named region.
  * This returns the matching filter, or undefined for no filter.
  */
-function regionFilter(scope: ConsulName["scope"], client: ClientView): Question["regions"] {
+function regionFilter(scope: ConsulName["scope"], client: ClientView): EndpointSelection["regions"] {
   if (scope === "shared") return undefined;
   if (scope !== "own") return [scope.region];
   // `own` means the client's region if it is known, or else this agent's.

@@ -6,13 +6,13 @@
 import { appNameProblem } from "@patina/base";
 import { CONSUL_DOMAIN, type ConsulName, readConsulName } from "@patina/endpoints";
 
-export type Readings = readonly [ConsulName, ...ConsulName[]];
+export type NameInterpretations = readonly [ConsulName, ...ConsulName[]];
 
 /**
  * The first reading takes the whole name as an app, in all regions (the scope `shared`). An existing app whose name
  * happens to end in `.service.consul` therefore stays reachable.
  */
-export function readingsOf(name: string): Readings {
+export function interpretationsOf(name: string): NameInterpretations {
   const whole: ConsulName = { app: name, tags: [], scope: "shared" };
   const labels = name.split(".");
   const consul = labels.at(-1)?.toLowerCase() === CONSUL_DOMAIN ? readConsulName(labels.slice(0, -1)) : undefined;
@@ -22,9 +22,9 @@ export function readingsOf(name: string): Readings {
 /**
  * Returns the readings whose apps the caller may look up. If there are none, it rethrows the error of `assertMayAsk`.
  */
-export function allowedReadings(name: string, assertMayAsk: (app: string) => void): Readings {
+export function allowedInterpretations(name: string, assertMayAsk: (app: string) => void): NameInterpretations {
   let refusal: unknown;
-  const [first, ...others] = readingsOf(name).filter(({ app }) => {
+  const [first, ...others] = interpretationsOf(name).filter(({ app }) => {
     try {
       assertMayAsk(app);
       return true;

@@ -16,7 +16,7 @@ export class ReturnedRegions {
    * Renames the localities of regions that have returned. Call this with each successive version of one list. `wallMs`
    * is the current time. Unlike a counter, it does not repeat on another agent or after a restart.
    */
-  named(localities: readonly Locality[], wallMs: number): Locality[] {
+  trackAndRename(localities: readonly Locality[], wallMs: number): Locality[] {
     return localities.map((locality) => {
       const { region, targets } = locality;
       if (targets.length === 0) this.#emptied.add(region);

@@ -44,7 +44,7 @@ export function serveStream(context: StreamContext, stream: ServerHttp2Stream): 
   };
   const send = (): void => {
     while (stream.writable && !stream.writableNeedDrain) {
-      const response = conversation.next();
+      const response = conversation.takeNextResponse();
       if (response === undefined) return;
       stream.write(framed(response));
     }
@@ -77,7 +77,7 @@ export function serveStream(context: StreamContext, stream: ServerHttp2Stream): 
   const reader = new FrameReader();
   const onData = (chunk: Buffer): void => {
     try {
-      for (const message of reader.take(chunk)) conversation.take(decodeRequest(message));
+      for (const message of reader.take(chunk)) conversation.handleRequest(decodeRequest(message));
       noteRefusing(conversation.isRefusing);
       send();
     } catch (thrown) {

@@ -4,7 +4,7 @@ import type { PlacedRegion } from "@patina/placement";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { localitiesOf } from "./localities.js";
-import { allowedReadings, readingsOf } from "./readings.js";
+import { allowedInterpretations, interpretationsOf } from "./readings.js";
 import { ReturnedRegions } from "./returned-regions.js";
 import type { Locality } from "./weighted-localities.js";
 
@@ -22,7 +22,7 @@ function localities(machines: readonly MachineRow[][], { spills = false, name = 
   });
   const placement = { app: "web", result: "found", complete: true, regions, missing: [] } as const;
   const viewpoint = { near: "iad", places, rules: { ...defaultEndpointRules, spills }, addressesOf: () => [] };
-  return localitiesOf({ placement }, viewpoint, readingsOf(name).at(-1)) ?? [];
+  return localitiesOf({ placement }, viewpoint, interpretationsOf(name).at(-1)) ?? [];
 }
 
 const texts = (all: readonly Locality[]): string[] =>
@@ -87,7 +87,7 @@ test.each(["primary.db.query.consul", "primary.db.service.iad.consul"])(
 
 test("a token for one app reads neither another app through Consul's names, nor an app with such a name", () => {
   const appsFor = (allowed: string): string[] =>
-    allowedReadings("db.service.consul", (app) => expect(app).toBe(allowed)).map(({ app }) => app);
+    allowedInterpretations("db.service.consul", (app) => expect(app).toBe(allowed)).map(({ app }) => app);
   expect(appsFor("db")).toEqual(["db"]);
   expect(appsFor("db.service.consul")).toEqual(["db.service.consul"]);
   expect(() => appsFor("web")).toThrow("web");
@@ -99,7 +99,7 @@ test("no weight is 0 or overflows, no locality comes twice, and priorities have 
   const returns = new ReturnedRegions();
   fc.assert(
     fc.property(fc.array(fc.array(machine), { maxLength: 3 }), options, (fleet, how) => {
-      const all = returns.named(localities(fleet, how), 1);
+      const all = returns.trackAndRename(localities(fleet, how), 1);
       const weights = all.flatMap(({ weight, targets }) => [weight, ...targets.map((it) => it.weight ?? 1)]);
       expect(weights.filter((weight) => !Number.isInteger(weight) || weight < 1 || weight > 2e6)).toEqual([]);
       expect(new Set(all.map(({ region, subZone }) => `${region} ${subZone}`)).size).toBe(all.length);

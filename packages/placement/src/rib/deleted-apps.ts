@@ -18,7 +18,7 @@ export class DeletedAppSearch {
    * Compares the map with the next page, which is keyed by app name in sorted order. It yields between steps, so that
    * the router can keep serving.
    */
-  *comparing(
+  *findMissingInSteps(
     page: ReadonlyMap<string, unknown>,
     isLastPage: boolean,
     onMissing: (apps: readonly string[]) => void,

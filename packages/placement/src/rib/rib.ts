@@ -5,14 +5,14 @@
  * - A row of `placements` (a "route") says that one region runs an app. It goes into the map `fib`.
  * - A row of `regions` is a region's heartbeat. It goes into the map `regions`.
  *
- * `reloading` copies all rows, and `onChanged` copies the rows of one commit. Invalid rows are quarantined instead. A
+ * `reloadInSteps` copies all rows, and `onChanged` copies the rows of one commit. Invalid rows are quarantined instead. A
  * journal records which rows are being applied, so that after a crash, the row that caused it can be quarantined too.
  */
 import { type ChangedRow, must } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import { idOf, type Quarantine, type RowName } from "./quarantine.js";
-import { appsOfEntry, batchOf, stateOf as journalEntryOf } from "./row-state.js";
+import { appsOfEntry, batchJournalEntryOf, keyAndTimestampOf as journalEntryOf } from "./row-state.js";
 import { type CheckedRow, checkedByApp, checkPlacement, checkRegion } from "./checked-row.js";
 import { DeletedAppSearch } from "./deleted-apps.js";
 import type { RibOptions } from "./rib-options.js";
@@ -58,20 +58,20 @@ export class Rib {
    * Returns the checksums with which a region audits its routes, one for each of `count` hash buckets of app names. A
    * bucket with a switched-off or quarantined row gets null, which makes the region read and repair that bucket's rows.
    */
-  sumsOf(region: string, count: number): (number | null)[] {
+  bucketChecksumsOf(region: string, count: number): (number | null)[] {
     return this.#filter.reliableSums(region, count);
   }
 
   /** Loads all rows without pausing. Call this at startup, after adding the listeners. */
   reload(): void {
-    for (const _ of this.reloading());
+    for (const _ of this.reloadInSteps());
   }
 
   /**
    * Loads all rows in steps, so that the process can keep serving. A running router reloads when an operator switches a
    * table or writer back on, to pick up the changes that the router has ignored.
    */
-  *reloading(): Generator<void, void, undefined> {
+  *reloadInSteps(): Generator<void, void, undefined> {
     const { rows } = this.#options;
     // The load crosses each row that it reads off this list. A row that is still listed at the end has been deleted
     // from the database, and is released from the quarantine.
@@ -105,7 +105,8 @@ export class Rib {
         for (const appRows of rowsByApp.values()) for (const row of appRows) unseenQuarantined.delete(idOf(row));
       this.#applyBatch([...rowsByApp].filter(([app]) => !appliedSuspects.has(app)));
       // Find deleted apps: if the map has `a`, `b` and `c`, but the page has only `a` and `c`, the callback gets `b`.
-      if (mayHaveDeletedApps) yield* deletedApps.comparing(rowsByApp, isLastPage, (apps) => this.#rereadMissing(apps));
+      if (mayHaveDeletedApps)
+        yield* deletedApps.findMissingInSteps(rowsByApp, isLastPage, (apps) => this.#rereadMissing(apps));
       if (isLastPage) break;
       yield;
       page = rows.placementsPage(page.next, LOAD_APPS);
@@ -166,7 +167,7 @@ export class Rib {
 
   /** Applies many apps, and journals only their names, which saves a fifth of a load's time. */
   #applyBatch(apps: readonly CheckedApp[]): void {
-    if (apps.length > 0) this.#writeRoutes(apps, [batchOf(apps.map(([app]) => app))]);
+    if (apps.length > 0) this.#writeRoutes(apps, [batchJournalEntryOf(apps.map(([app]) => app))]);
   }
 
   #writeRoutes(apps: readonly CheckedApp[], journalEntries: readonly string[]): void {

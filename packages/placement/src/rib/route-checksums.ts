@@ -29,7 +29,7 @@ export class RouteChecksums {
 
   /** Returns `count` checksums. With 8, the first covers the apps in the hash buckets 0, 8, 16 and so on. */
   reliableSums(region: string, count: number): (number | null)[] {
-    const sums: (number | null)[] = this.#fib.sumsOf(region, count);
+    const sums: (number | null)[] = this.#fib.bucketChecksumsOf(region, count);
     for (const bucket of this.#ignoredBuckets.get(region) ?? []) sums[bucket % count] = null;
     for (const { app, region: rowRegion } of this.#quarantine.list()) {
       if (rowRegion === region && app !== undefined) sums[hashBucketOf(app) % count] = null;

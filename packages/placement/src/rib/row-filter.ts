@@ -11,9 +11,9 @@
 import type { Fib, Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import type { Quarantine } from "./quarantine.js";
-import { stateOf as keyAndTimestampOf } from "./row-state.js";
+import { keyAndTimestampOf } from "./row-state.js";
 import { hasSameChecksum, RouteChecksums } from "./route-checksums.js";
-import { switchedOff, type Switches } from "./switches.js";
+import { whySwitchedOff, type Switches } from "./switches.js";
 import type { CheckedRow } from "./checked-row.js";
 import type { RibOptions } from "./rib-options.js";
 
@@ -39,7 +39,7 @@ export class RowFilter {
    */
   stateToServe<T extends RowContent>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
     const { validation } = checkedRow; // Either `{ good: content }` or `{ bad: reason }`.
-    const isSwitchedOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
+    const isSwitchedOff = whySwitchedOff(this.#options.switches(), checkedRow) !== undefined;
     const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
     if (isSwitchedOff) {
       const previous = this.#previousState(checkedRow, inMap);
@@ -92,7 +92,7 @@ export class RowFilter {
   #retainDeletedRoutes(app: string, rows: readonly CheckedRow<Route>[], switches: Switches): Route[] {
     const retained = this.#fib.lookup(app).filter(({ region }) => {
       // A deleted row has no writer to check, so `origin` is empty.
-      const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
+      const isOff = whySwitchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
       return isOff && !rows.some((row) => row.region === region);
     });
     for (const { region } of retained) this.#checksums.noteIgnoredRow({ table: "placements", app, region });

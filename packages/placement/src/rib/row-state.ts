@@ -19,11 +19,11 @@ export interface RowClock {
 const BATCH = "apps";
 
 /** Identifies one version of a row. The result changes whenever the row does. */
-export function stateOf({ table, app, region, epoch, hlc }: RowName & RowClock): string {
+export function keyAndTimestampOf({ table, app, region, epoch, hlc }: RowName & RowClock): string {
   return JSON.stringify([table, app ?? null, region, String(epoch), String(hlc)]);
 }
 
-export function batchOf(apps: readonly string[]): string {
+export function batchJournalEntryOf(apps: readonly string[]): string {
   return JSON.stringify([BATCH, ...apps]);
 }
 

@@ -28,7 +28,7 @@ export const NOTHING_OFF: Switches = { tables: [], origins: [], features: [] };
 export const SWITCHES_MAX = 100;
 
 /** Why a row is ignored; undefined if it is not. */
-export function switchedOff(
+export function whySwitchedOff(
   { tables, origins }: Switches,
   row: { readonly table: string; readonly region: string; readonly origin: string },
 ): string | undefined {

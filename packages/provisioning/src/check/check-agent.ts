@@ -11,7 +11,7 @@ import { GLOBAL_CLUSTER } from "@patina/operator";
 import { regionalConfigSchema } from "@patina/regional";
 import type { Credentials } from "@patina/security";
 import { z } from "zod";
-import { attempt, type Finding } from "../finding.js";
+import { catchAsFindings, type Finding } from "../finding.js";
 import type { MemberConfig } from "./checkpoint-store.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
 import { checkAddress, checkOwnName, checkSeeds } from "./network.js";
@@ -38,16 +38,16 @@ export async function checkAgent(
     }
   };
 
-  // First validate the whole file. `attempt` turns a thrown error into findings, so that the later checks still run.
+  // First validate the whole file. `catchAsFindings` turns a thrown error into findings, so that the later checks still run.
   const isRouter = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
   const wholeFileValidator = isRouter ? globalConfigSchema : regionalConfigSchema;
   const checkWholeFile = async (): Promise<readonly Finding[]> => {
     loadConfig<unknown>(file, env, wholeFileValidator);
     return [];
   };
-  const findings = [...(await attempt("configuration", checkWholeFile))];
+  const findings = [...(await catchAsFindings("configuration", checkWholeFile))];
   const add = async (what: string, check: () => Promise<readonly Finding[]>): Promise<void> => {
-    findings.push(...(await attempt(what, check)));
+    findings.push(...(await catchAsFindings(what, check)));
   };
 
   // Each block below parses only the sections that it needs, and is skipped if they are invalid.

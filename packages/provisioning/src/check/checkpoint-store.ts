@@ -9,8 +9,8 @@ import { openStore, type Patience, storeLocationOf } from "@patina/backup";
 import { AppError } from "@patina/base";
 import {
   type Claimant,
-  foreignStore,
-  ignoredProxy,
+  foreignStoreError,
+  ignoredProxyWarning,
   manifestKey,
   type ObjectStore,
   checkOwnership,
@@ -50,7 +50,7 @@ export async function checkStore(
     // This throws if the store is unreachable or denies access. The prefix has no objects, so the listing is quick.
     await objects.list(`v1/${cluster.name}/check/`);
     const ownership = fleetIdentity && (await checkOwnership(objects, cluster.name, fleetIdentity));
-    if (ownership === "foreign") throw foreignStore(objects, cluster.name);
+    if (ownership === "foreign") throw foreignStoreError(objects, cluster.name);
     // Write a test object only to a bucket that is known to be this fleet's.
     const permissionFindings =
       ownership === "own" && url.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
@@ -88,11 +88,11 @@ async function checkPermissions(objects: ObjectStore, cluster: string, retention
 function warningsAbout(url: string, objects: Awaited<ReturnType<typeof openStore>>): Finding[] {
   const notes: Finding[] = [];
   // The environment may name a proxy that is not used for this store.
-  const proxyWarning = ignoredProxy(url);
+  const proxyWarning = ignoredProxyWarning(url);
   if (proxyWarning !== undefined) notes.push(note("checkpoint store", proxyWarning));
   // Some stores overwrite an object even on a create-only write. The agent can run with such a store, and `patina
   // status` reports the fault. Report only a note, because a problem would keep the host from joining.
-  const fault = objects.createOnly?.fault;
+  const fault = objects.createOnly?.lastOverwriteError;
   if (fault !== undefined) notes.push({ ...note("checkpoint store", fault.message), hint: fault.hint });
   return notes;
 }

@@ -8,7 +8,7 @@
 import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { AppError, asAppError, messageOf } from "@patina/base";
-import { FileObjectStore, isShared } from "@patina/checkpoint";
+import { FileObjectStore, isSharedWithGroup } from "@patina/checkpoint";
 import { type AgentUser, asUser, ROUTER_USER, type UnitUser } from "../hosts/agent-user.js";
 import { isHiddenByUnits } from "../hosts/unit-paths.js";
 import { type Finding, note, problem } from "../finding.js";
@@ -64,9 +64,9 @@ async function testWriting(
   user: UnitUser | undefined,
 ): Promise<WriteFailure | undefined> {
   const files = new FileObjectStore(directory);
-  const directoryError = await errorWhenRunAs(user, async () => files.tryWriting());
+  const directoryError = await errorWhenRunAs(user, async () => files.assertWritable());
   if (directoryError !== undefined) return { error: directoryError, isAtTopLevel: true };
-  const objectsError = await errorWhenRunAs(user, async () => files.tryObjects(`v1/${cluster}`));
+  const objectsError = await errorWhenRunAs(user, async () => files.assertCanReadAndWrite(`v1/${cluster}`));
   return objectsError && { error: objectsError, isAtTopLevel: false };
 }
 
@@ -111,7 +111,7 @@ function describeWriteFailure(
  */
 function checkRunningAgentHasGroup(directory: string, { user, fails: whenToFail }: AccessTest): Finding[] {
   const stats = statSync(directory);
-  const needsGroup = isShared(stats) && user?.groups.includes(stats.gid) === true;
+  const needsGroup = isSharedWithGroup(stats) && user?.groups.includes(stats.gid) === true;
   if (!needsGroup) return [];
   // `runningGroups` is undefined if the agent is not running. It then gets the group when it starts.
   if (user.runningGroups === undefined || user.runningGroups.includes(stats.gid)) return [];
@@ -139,7 +139,7 @@ async function whyUntestable(directory: string, user: AgentUser): Promise<string
 function willUnitChangeOwner(directory: string): boolean {
   if (resolve(directory) !== SYSTEMD_MANAGED_STORE) return false;
   const stats = statSync(directory);
-  return !isShared(stats) && !isMounted(directory);
+  return !isSharedWithGroup(stats) && !isMounted(directory);
 }
 
 function isMounted(directory: string): boolean {
@@ -155,7 +155,7 @@ function mayBeUnmounted(directory: string): boolean {
     const entries = opendirSync(directory);
     const isEmpty = entries.readSync() === null;
     entries.closeSync();
-    return isEmpty && !isMounted(directory) && !isShared(statSync(directory));
+    return isEmpty && !isMounted(directory) && !isSharedWithGroup(statSync(directory));
   } catch {
     return false; // If even root cannot list it, a volume such as an NFS share is already mounted there.
   }

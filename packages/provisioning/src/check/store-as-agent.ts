@@ -7,13 +7,13 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { useIdentity } from "@patina/api/client";
-import { claimantOf, isAnyRunning } from "@patina/backup";
+import { ownershipEvidenceOf, isAnyRunning } from "@patina/backup";
 import { messageOf } from "@patina/base";
 import { DATABASE_FILE, isOutage } from "@patina/checkpoint";
 import type { DaemonConfig } from "@patina/daemon";
 import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
-import { attempt, type Finding, note } from "../finding.js";
+import { catchAsFindings, type Finding, note } from "../finding.js";
 import { userOfUnit } from "../hosts/agent-user.js";
 import { hasSystemd, DEFAULT_DIRECTORIES } from "../hosts/systemd.js";
 import { agentServiceOf } from "../hosts/units.js";
@@ -50,14 +50,14 @@ export async function checkStoreAsAgent(
   // The check compares the store's owner with this fleet's identity, to detect another fleet's backups. The identity is
   // the fleet's CAs, or "plaintext" without TLS. If the certificate is unreadable, the identity is unknown.
   const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
-  const fleetIdentity = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
+  const fleetIdentity = usesNoTls || credentials !== undefined ? ownershipEvidenceOf(credentials) : undefined;
 
   const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
   // With `bootstrap`, an agent that has neither a database nor a running seed restores its data from the store.
   const isStoreOnlySource = !canJoinFromSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
   const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, isStoreOnlySource);
 
-  const findings = await attempt("checkpoint store", async () => {
+  const findings = await catchAsFindings("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
     // "long" and "none" say how long to retry. A host that can copy from a seed need not wait out the store's outage.
     if (!canJoinFromSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
-import { isShared } from "@patina/checkpoint";
+import { isSharedWithGroup } from "@patina/checkpoint";
 import { loadConfig } from "@patina/daemon";
 import { writePublic } from "@patina/system";
 import { ROUTER_USER, USER, hasUser, ROUTER_DROP_IN, groupsOf } from "./agent-user.js";
@@ -31,7 +31,7 @@ export function createUser(name = USER): void {
  * Makes a router on a worker's host run as its own user. That user joins the groups through which the worker accesses
  * shared directories, such as a checkpoint store. Needs root.
  */
-export function separateRouter(config: string, env: NodeJS.ProcessEnv): void {
+export function giveRouterOwnUser(config: string, env: NodeJS.ProcessEnv): void {
   createUser(ROUTER_USER);
   writePublic(ROUTER_DROP_IN, ROUTER_DROP_IN_TEXT);
   execFileSync("systemctl", ["daemon-reload"]);
@@ -47,7 +47,7 @@ function sharingGroups(config: string, env: NodeJS.ProcessEnv): number[] {
     const dirs = writtenDirs(loadConfig(config, env, writingKeys));
     return dirs
       .flatMap((dir) => statSync(dir, { throwIfNoEntry: false }) ?? [])
-      .flatMap((it) => (isShared(it) ? it.gid : []));
+      .flatMap((it) => (isSharedWithGroup(it) ? it.gid : []));
   } catch {
     return []; // The check that follows reports a bad configuration or an unreachable directory.
   }

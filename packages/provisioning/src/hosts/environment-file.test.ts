@@ -1,6 +1,6 @@
 /** Environment files as people write them. The values are those of systemd's own parser. */
 import { expect, test } from "vitest";
-import { onlyInShell, readEnvironmentFile } from "./environment-file.js";
+import { checkShellOnlyVariables, readEnvironmentFile } from "./environment-file.js";
 
 const read = (text: string, encoding: BufferEncoding = "utf8") =>
   readEnvironmentFile(Buffer.from(text, encoding), "iad.env");
@@ -45,8 +45,8 @@ test.each([
 
 test("what only the shell has for the store is named", () => {
   const shell = { https_proxy: "a", AWS_ACCESS_KEY_ID: "b", HOME: "/root" };
-  expect(onlyInShell(shell, { HTTPS_PROXY: "a" }, "iad.env")).toMatchObject([
+  expect(checkShellOnlyVariables(shell, { HTTPS_PROXY: "a" }, "iad.env")).toMatchObject([
     { text: expect.stringContaining("this shell has AWS_ACCESS_KEY_ID, but iad.env does not") },
   ]);
-  expect(onlyInShell({ HOME: "/root" }, {}, "iad.env")).toEqual([]);
+  expect(checkShellOnlyVariables({ HOME: "/root" }, {}, "iad.env")).toEqual([]);
 });

@@ -63,7 +63,11 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
  * Reports store variables that are set in the operator's shell but not in the file. The check would pass, yet the agent
  * would lack them.
  */
-export function onlyInShell(shell: NodeJS.ProcessEnv, variables: Variables, file: string): readonly Finding[] {
+export function checkShellOnlyVariables(
+  shell: NodeJS.ProcessEnv,
+  variables: Variables,
+  file: string,
+): readonly Finding[] {
   const inFile = Object.keys(variables).map((name) => name.toUpperCase());
   const names = Object.keys(shell).filter((name) => FOR_THE_STORE.test(name) && !inFile.includes(name.toUpperCase()));
   if (names.length === 0) return [];

@@ -100,7 +100,7 @@ export class FleetDir {
 
   /** Makes a new store's key, which was prepared in a separate file, the current key. `store` is a normalised URL. */
   adoptKey(store: string): void {
-    this.keys.adopt(store);
+    this.keys.makePreparedKeyCurrent(store);
     this.write(this.read()); // This updates `sealed_store`.
   }
 
@@ -108,7 +108,7 @@ export class FleetDir {
    * Returns the store key, if any. If an earlier command left the key's setup unfinished, this completes the setup, and
    * so may write to the directory. Throws `sealing-mismatch` if the key is lost, or if the hosts never received it.
    */
-  storeKey(): KeyRing | undefined {
+  repairAndReadStoreKey(): KeyRing | undefined {
     return repairAndReadStoreKey(this);
   }
 
@@ -155,12 +155,12 @@ export class FleetDir {
     return plan;
   }
 
-  async authority(cluster: string): Promise<AuthorityDir> {
+  async openCa(cluster: string): Promise<AuthorityDir> {
     return openAuthorityDir(this.authorityDir(cluster));
   }
 
   /** Returns a cluster's trusted CA certificates, as PEM. */
-  trusted(cluster: string): string {
+  trustedCaPem(cluster: string): string {
     return readFileSync(join(this.authorityDir(cluster), "ca.crt"), "utf8");
   }
 
@@ -168,8 +168,8 @@ export class FleetDir {
    * Issues the operator's client certificate, with the same lifetime as a CA. A shorter lifetime would add no
    * protection, because whoever can read the operator's key can also read the CA's key in this directory.
    */
-  async renewOperator(cluster: string): Promise<void> {
-    await issueClient(this.operator, await this.authority(cluster), {
+  async renewOperatorCertificate(cluster: string): Promise<void> {
+    await issueClient(this.operator, await this.openCa(cluster), {
       name: "operator",
       right: "operate",
       days: AUTHORITY_DAYS,
@@ -187,7 +187,7 @@ export class FleetDir {
   }
 
   /** Deletes the host's certificate and key. A host that is later added under this name becomes a new node. */
-  forgetKey(machine: FleetHost): void {
+  deleteHostCredentials(machine: FleetHost): void {
     removeDurably(this.memberDir(machine));
   }
 
@@ -208,6 +208,6 @@ export class FleetDir {
     } else {
       await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
     }
-    await this.renewOperator(cluster);
+    await this.renewOperatorCertificate(cluster);
   }
 }

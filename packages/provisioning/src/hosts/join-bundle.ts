@@ -23,7 +23,7 @@ import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.js";
 import type { FleetDir } from "./fleet-dir.js";
 import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.js";
 import { variablesSchema } from "./host-settings.js";
-import { nextRound } from "./rotation.js";
+import { nextRotationRound } from "./rotation.js";
 
 /** `join` runs as root, so a path must not be able to escape the configuration directory. */
 const filePath = z.string().regex(/^tls\/[\w-]+\/[\w-]+\.\w+$/);
@@ -58,10 +58,10 @@ export async function joinBundleFor(
   mustRenew = false,
 ): Promise<JoinBundle> {
   const { cluster, name } = host;
-  const backupKeys = fleet.storeKey();
+  const backupKeys = fleet.repairAndReadStoreKey();
   const isRouter = cluster === GLOBAL_CLUSTER;
   const { cert, key } = memberPathsIn(fleet.memberDir(host));
-  const authority = await fleet.authority(cluster);
+  const authority = await fleet.openCa(cluster);
   const isSigner = host.signer === true;
   await issueCertificateIfDue(fleet, host, authority, mustRenew);
 
@@ -83,7 +83,7 @@ export async function joinBundleFor(
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));
   files.push({ path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true });
   for (const other of otherTierClusters)
-    files.push({ path: caPathOf(other), text: fleet.trusted(other), secret: false });
+    files.push({ path: caPathOf(other), text: fleet.trustedCaPem(other), secret: false });
 
   const removed = isRouter ? plan.retired.map(caPathOf) : [];
   return {
@@ -156,7 +156,7 @@ export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, backupKeyNam
  * starts issuing certificates from that CA in the next round, which is named `use`.
  */
 function isDistributingNewCa(fleet: FleetDir, cluster: string): boolean {
-  return nextRound(fleet, cluster) === "use";
+  return nextRotationRound(fleet, cluster) === "use";
 }
 
 /** Reads a bundle from a file, or from standard input for `-`. Throws `config-invalid` if it is missing or invalid. */

@@ -29,7 +29,7 @@ import {
 } from "@patina/security";
 import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
-import { createAuthorityDir, forgetReplaced } from "../tls/authority-dir.js";
+import { createAuthorityDir, stopTrustingReplacedCas } from "../tls/authority-dir.js";
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
 import type { FleetDir } from "./fleet-dir.js";
 import { type FleetHost, apiOf } from "./fleet-plan.js";
@@ -43,7 +43,7 @@ const membersDocument = z.object({
   members: z.array(z.object({ state: z.string(), meta: z.object({ api: z.string() }) })),
 });
 
-export function nextRound(fleet: FleetDir, cluster: string): Round {
+export function nextRotationRound(fleet: FleetDir, cluster: string): Round {
   const ring = keyringOf(fleet, cluster);
   // The keyring is the only record of progress. A key's number is its "epoch", and `primary` is the number in use.
   if (newestEpoch(ring) !== ring.primary) return "use";
@@ -58,11 +58,11 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
     const rotatedKeyring = formatKeyring(installKey(ring, newKey()));
     await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: true, rotatedKeyring });
     // The operator must trust the new CA as well.
-    writePublic(join(fleet.operator, `${cluster}.ca.crt`), (await fleet.authority(cluster)).trusted);
+    writePublic(join(fleet.operator, `${cluster}.ca.crt`), (await fleet.openCa(cluster)).trusted);
     return;
   }
-  if (round === "forget") await forgetReplaced(dir);
-  await fleet.renewOperator(cluster);
+  if (round === "forget") await stopTrustingReplacedCas(dir);
+  await fleet.renewOperatorCertificate(cluster);
   writeSecret(join(dir, "keyring.json"), formatKeyring(round === "use" ? useNewestKey(ring) : removeOldKeys(ring)));
 }
 
@@ -84,7 +84,7 @@ export function hostsInRound(round: Round, cluster: string, machines: readonly F
 export async function hostsBehind(fleet: FleetDir, cluster: string, round: Round): Promise<string[]> {
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();
-  const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trusted(name)).join("");
+  const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trustedCaPem(name)).join("");
   const authorize = await createAuthorizer(fleet, cluster);
   useIdentity({ authorities: () => trusted, authorize }); // This applies to every `PatinaClient` in the process.
   // Before `use`, each host must have the new gossip key. Before `forget`, it must be encrypting ("sealing") with it.
@@ -114,7 +114,7 @@ async function whyBehind(host: FleetHost, rotatedCluster: string, expectedMetric
 
 /** Returns a function that signs requests with a temporary member certificate from the cluster's newest CA. */
 async function createAuthorizer(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
-  const { authority } = await fleet.authority(cluster);
+  const { authority } = await fleet.openCa(cluster);
   const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
   // The certificate is valid for one day, and a random node id serves as its serial number.
   const pair = await issueCertificate(authority, member, validFor(1, systemNow().wallMs), newNodeId());

@@ -11,7 +11,7 @@ import { newBytes, systemNow } from "@patina/system";
 import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.js";
 import type { FleetDir } from "./fleet-dir.js";
 import { type FleetHost, apiOf } from "./fleet-plan.js";
-import { hostsInRound, nextRound } from "./rotation.js";
+import { hostsInRound, nextRotationRound } from "./rotation.js";
 
 /** The maximum number of networks in a token. It keeps an enrolment request within the signer's size limit. */
 const NETWORKS_MAX = 32;
@@ -26,7 +26,7 @@ export async function prepareSigner(fleet: FleetDir, region: string): Promise<Fl
   const dir = fleet.authorityDir(region);
   if ((await signersAuthorityIn(dir)) === undefined) await createSignersAuthority(dir);
   // The operator must also trust the signers' CA, because commands call enrolled hosts.
-  await fleet.renewOperator(region);
+  await fleet.renewOperatorCertificate(region);
   const signers = signersOf(fleet, region);
   return signers.length > 0 ? signers : hostsInRound("trust", region, fleet.read().machines);
 }
@@ -61,7 +61,7 @@ export async function createJoinToken(
       hint: `Add one: patina fleet add NAME --region ${region} --address HOST --signer`,
     });
   }
-  const { authority } = await fleet.authority(region);
+  const { authority } = await fleet.openCa(region);
   const id = Buffer.from(newBytes(8)).toString("hex");
   const expiresMs = Math.min(
     Math.floor(systemNow().wallMs + forMs),
@@ -81,7 +81,7 @@ function assertReady(fleet: FleetDir, region: string): void {
       hint: "Add its hosts with `patina fleet add NAME --global --address HOST`.",
     });
   }
-  if (nextRound(fleet, region) !== "use") return;
+  if (nextRotationRound(fleet, region) !== "use") return;
   throw new AppError("not-ready", `the hosts of ${region} do not use its new CA yet`, {
     hint: `Run the second round of \`patina fleet rotate --region ${region}\` first.`,
   });

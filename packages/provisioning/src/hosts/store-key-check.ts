@@ -30,8 +30,8 @@ export function repairAndReadStoreKey(fleet: FleetFiles): KeyRing | undefined {
   const { checkpoints: configuredUrl, machines: hosts, retired_machines: retiredHosts = [] } = plan;
   if (configuredUrl === undefined) return undefined;
   const { url: normalisedUrl } = openObjectStore(configuredUrl);
-  const currentKey = fleet.keys.present();
-  const preparedKey = fleet.keys.prepared(normalisedUrl);
+  const currentKey = fleet.keys.readCurrent();
+  const preparedKey = fleet.keys.readPreparedFor(normalisedUrl);
 
   if (preparedKey !== undefined && !isAdopted(preparedKey, currentKey)) {
     // The setup stopped after step 1. If the fleet has ever had hosts, they may have written to the store without the

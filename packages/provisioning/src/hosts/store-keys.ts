@@ -1,7 +1,7 @@
 /**
  * Keeps the keys that sign or encrypt a fleet's backups (checkpoints), as files in the operator's fleet directory. For
  * example, when the backups move to a new S3 bucket (a _store_), `prepare` saves a key for that bucket. Once the fleet
- * uses the bucket, `adopt` makes that key the current one, and archives the key of the old backups.
+ * uses the bucket, `makePreparedKeyCurrent` makes that key the current one, and archives the key of the old backups.
  *
  * The files have fixed names, and are not listed in `fleet.json`, because earlier releases drop unknown fields when
  * they rewrite that file.
@@ -26,11 +26,11 @@ export class StoreKeys {
   }
 
   /** Returns the current key, if there is one. Throws `config-invalid` for a damaged file. */
-  present(): KeyRing | undefined {
+  readCurrent(): KeyRing | undefined {
     return readKeyFile(this.path);
   }
 
-  prepared(store: string): KeyRing | undefined {
+  readPreparedFor(store: string): KeyRing | undefined {
     return readKeyFile(this.pathFor(store));
   }
 
@@ -46,9 +46,9 @@ export class StoreKeys {
    * Makes the key prepared for this store the current one, and keeps the previous key as a former key. Does nothing if
    * no key was prepared.
    */
-  adopt(store: string): void {
-    const currentKey = this.present();
-    const preparedKey = this.prepared(store);
+  makePreparedKeyCurrent(store: string): void {
+    const currentKey = this.readCurrent();
+    const preparedKey = this.readPreparedFor(store);
     if (preparedKey === undefined) return;
     if (currentKey !== undefined && !isSameOrRotated(currentKey, preparedKey))
       writeSecret(join(this.#dir, `former-${keyFileNameOf(currentKey)}`), textOfKeyRing(currentKey));

@@ -142,7 +142,7 @@ async function newSignersAuthority(cluster: string, clusterCaCertificate: string
 }
 
 /** Removes the replaced CAs from `ca.crt`. */
-export async function forgetReplaced(dir: string): Promise<void> {
+export async function stopTrustingReplacedCas(dir: string): Promise<void> {
   const currentCas = [(await openAuthorityDir(dir)).authority, await signersAuthorityIn(dir)];
   writePublic(pathsIn(dir).crt, currentCas.map((each) => each?.certificate ?? "").join(""));
 }

@@ -83,7 +83,7 @@ export class Journal {
   }
 
   /** Stores a query's definition, so that it is found after a restart. Its first rows must already be stored. */
-  define({ number, id, spec, columns }: Omit<StoredQuery, keyof Counters>, changeId: number): void {
+  storeDefinition({ number, id, spec, columns }: Omit<StoredQuery, keyof Counters>, changeId: number): void {
     this.#transact(() => {
       // A query with an empty result has no counters yet.
       this.#sql("INSERT OR IGNORE INTO counters VALUES (?, ?, 0)").run(number, changeId);

@@ -82,7 +82,7 @@ export function unknownQuery(name: string): AppError {
 }
 
 /** The error for a query or client that is closed to make room for another caller. */
-export function displaced(what: "clients" | "queries" | "rows" | "bytes"): AppError {
+export function evictionError(what: "clients" | "queries" | "rows" | "bytes"): AppError {
   return new AppError(
     "too-many",
     `live queries are at their limit of ${what}, and this caller had more than its share`,

@@ -11,7 +11,7 @@ import type { Parameters, Token } from "@patina/database/threads";
 export type LiveParams = readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
 
 /** Returns the SQL text from the first token to the last, with its parameters renamed. */
-export function textOf(sql: string, tokens: readonly Token[], { numberOf }: Parameters): string {
+export function sqlWithRenamedParameters(sql: string, tokens: readonly Token[], { numberOf }: Parameters): string {
   let text = "";
   let copiedUpTo = tokens[0]?.start ?? 0;
   for (const token of tokens) {

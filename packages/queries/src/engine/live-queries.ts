@@ -15,12 +15,12 @@ import type { TableKeys } from "./changed-keys.js";
 import { Deadline } from "./increments/deadline.js";
 import { QueryIndex } from "./increments/query-index.js";
 import type { Journal, StoredQuery } from "./journal.js";
-import { displaced, type LiveQueriesLimits, unknownQuery } from "./limits.js";
+import { evictionError, type LiveQueriesLimits, unknownQuery } from "./limits.js";
 import { LiveQuery } from "./live-query.js";
 import { createView, type LiveView, shortHash } from "./live-view.js";
 import { QueryCapacity } from "./query-capacity.js";
 import type { QueryContext, RunPorts } from "./query-context.js";
-import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
+import { hashOfSpec, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
 
 export interface LiveQueriesOptions extends RunPorts {
@@ -82,7 +82,7 @@ export class LiveQueries {
     this.#options = options;
     this.#capacity = new QueryCapacity(this.#queries, this.callers, limits);
     const deadline = new Deadline(nowMs);
-    addLiveFunctions(db, () => deadline.check()); // Lets running SQL check whether its time is up.
+    addLiveFunctions(db, () => deadline.throwIfPassed()); // Lets running SQL check whether its time is up.
     this.#context = {
       ...options,
       index: new QueryIndex(db), // Finds the queries that a changed row may affect.
@@ -94,20 +94,20 @@ export class LiveQueries {
       onExact: (id) => options.onExact?.(id),
       end: (query, error) => this.#end(query, error),
       fairSize: (query, unit) => this.#capacity.fairSize(query, unit), // The query's fair share of rows or bytes.
-      makeRoom: () => this.#evictUntilWithinLimits(),
+      evictUntilWithinLimits: () => this.#evictUntilWithinLimits(),
     };
     // Restore the queries that the journal held at startup. `splice` empties the journal's list of them.
     for (const stored of journal.found.splice(0)) this.#addAsDormant(stored);
   }
 
   /** False while all queries are dormant, so that changed keys need not be reported. */
-  get isAwake(): boolean {
+  get hasActiveQueries(): boolean {
     for (const { isDormant } of this.#queries.values()) if (!isDormant) return true;
     return false;
   }
 
   /** True if a new query might reach one of the limits that all queries share. */
-  get isCrowded(): boolean {
+  get isNearSharedLimits(): boolean {
     return this.#capacity.isCrowded;
   }
 
@@ -131,7 +131,7 @@ export class LiveQueries {
 
   /** The id of the query that clients with this text and these parameters share. */
   find(spec: QuerySpec): string | undefined {
-    return this.#queriesByHash.get(identityOf(spec))?.id;
+    return this.#queriesByHash.get(hashOfSpec(spec))?.id;
   }
 
   /** Like `find`, but creates the query if necessary. It does not run until `join` is called. Throws `too-many`. */
@@ -166,15 +166,15 @@ export class LiveQueries {
   onChanges(changes: readonly TableKeys[]): void {
     const { collecting: queriesInWholeRun, limits, nowMs } = this.#context;
     // A query in a whole run saves the keys, and applies them after the run. Only current queries are updated below.
-    for (const query of queriesInWholeRun) query.collect(changes);
+    for (const query of queriesInWholeRun) query.saveKeysDuringRun(changes);
     const changesByQuery = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
       for (const tableKeys of changes) this.#groupKeysByQuery(tableKeys, changesByQuery);
       // If the batch takes too long, the remaining queries get whole runs, which do not block this thread.
       const untilMs = nowMs() + limits.batchMs;
       for (const [query, queryChanges] of changesByQuery) {
-        if (nowMs() > untilMs) query.runAgain();
-        else query.update(queryChanges);
+        if (nowMs() > untilMs) query.requestWholeRun();
+        else query.updateByKey(queryChanges);
       }
     });
     this.#storeAndSend([...changesByQuery.keys()]);
@@ -184,7 +184,7 @@ export class LiveQueries {
   #groupKeysByQuery({ table, keys }: TableKeys, changesByQuery: Map<LiveQuery, TableKeys[]>): void {
     for (const key of keys) {
       const change = { table, keys: [key] };
-      for (const query of this.#context.index.concernedBy(table, key)) {
+      for (const query of this.#context.index.queriesAffectedBy(table, key)) {
         const queryChanges = changesByQuery.get(query);
         if (queryChanges !== undefined) queryChanges.push(change);
         else if (query.isCurrent) changesByQuery.set(query, [change]);
@@ -197,7 +197,7 @@ export class LiveQueries {
    * whole run is rerun too, because which tables it reads is not certain until that run has finished.
    */
   onUnknownChanges(table: string): void {
-    for (const query of this.#nonDormantQueries()) if (query.reads(table) || !query.isCurrent) query.runAgain();
+    for (const query of this.#nonDormantQueries()) if (query.reads(table) || !query.isCurrent) query.requestWholeRun();
   }
 
   /** Reruns all non-dormant queries. A new schema outdates every plan, and can drop tables without reporting keys. */
@@ -205,19 +205,19 @@ export class LiveQueries {
     this.#options.db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema.
     for (const query of this.#nonDormantQueries()) {
       query.tracker.stop(); // Stops the updates by key.
-      query.runAgain();
+      query.requestWholeRun();
     }
   }
 
   /** Reruns the queries that read Patina's internal tables, whose changes are not reported. */
   poll(): void {
-    for (const query of this.#nonDormantQueries()) if (query.planned?.plan.isPolled === true) query.runAgain();
+    for (const query of this.#nonDormantQueries()) if (query.planned?.plan.isPolled === true) query.requestWholeRun();
   }
 
   /** Starts a whole run of the query, unless the query is dormant or already running. */
   runWhole(id: string): void {
     const query = this.#queries.get(id);
-    if (query?.isCurrent === true) query.runAgain();
+    if (query?.isCurrent === true) query.requestWholeRun();
   }
 
   /** Stops updating a query that has no clients. Its rows stay in the journal until the next `join`. */
@@ -231,7 +231,7 @@ export class LiveQueries {
 
     // To free the rows in memory, replace the `LiveQuery` with a new one, which starts out dormant. Closing the old
     // object stops its work, but leaves the journal as it is.
-    const { changeId, lastRowId } = result.take(); // The new object continues this numbering.
+    const { changeId, lastRowId } = result.takePendingChanges(); // The new object continues this numbering.
     this.#queries.delete(id); // Moves the id to the end of the map, so that older dormant queries are evicted first.
     query.close(unknownQuery(id));
     this.#addAsDormant({ id, number, spec, columns, changeId, lastRowId });
@@ -259,7 +259,7 @@ export class LiveQueries {
       for (;;) {
         const loser = this.#capacity.nextToEvict(unit);
         if (loser === undefined) break;
-        this.#end(loser, displaced(unit));
+        this.#end(loser, evictionError(unit));
       }
     }
   }
@@ -282,7 +282,7 @@ export class LiveQueries {
   #storeAndSend(queries: readonly LiveQuery[], run?: number): void {
     // `take` removes and returns the changes that a result has accumulated.
     const pending = queries
-      .map(({ id, number, result }) => ({ id, number, changes: result.take() }))
+      .map(({ id, number, result }) => ({ id, number, changes: result.takePendingChanges() }))
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
     if (pending.length === 0) return;
     this.#options.journal.store(pending.map(({ number, changes }) => [number, changes]));

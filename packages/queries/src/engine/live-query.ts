@@ -16,7 +16,7 @@ import type { StoredQuery } from "./journal.js";
 import { LiveRows } from "./live-rows.js";
 import { QueryBudget } from "./query-budget.js";
 import type { QueryContext } from "./query-context.js";
-import { identityOf, type QuerySpec } from "./query-spec.js";
+import { hashOfSpec, type QuerySpec } from "./query-spec.js";
 import { bytesOf, COLLECT_NO_MATCHES, type Planned, type Run, type RunRequest, schemaChanged } from "./whole-runs.js";
 
 /** A client that is waiting to join the query. */
@@ -63,7 +63,7 @@ export class LiveQuery {
     this.number = stored.number;
     this.spec = stored.spec;
     this.columns = stored.columns;
-    this.identity = identityOf(stored.spec);
+    this.identity = hashOfSpec(stored.spec);
     this.budget = new QueryBudget(stored.spec, context.limits, context.totals, (unit) => context.fairSize(this, unit));
     this.result = new LiveRows(stored);
     this.#changedDuringRun = new ChangedKeys(context.limits.keysPendingMax);
@@ -86,11 +86,11 @@ export class LiveQuery {
     const canBeginWithoutRows = !needsRows && this.isCurrent;
     if (this.#canServeNewClient || canBeginWithoutRows) return waiter.onReady();
     this.#waitingClients.push(waiter);
-    if (this.#state !== "running") this.runAgain();
+    if (this.#state !== "running") this.requestWholeRun();
   }
 
   /** Requests a whole run. If a run is in progress, the requested run follows it. */
-  runAgain(): void {
+  requestWholeRun(): void {
     this.#isRunRequested = true;
     if (this.#state === "running" || this.#closeError !== undefined) return;
     // A dormant query that has had a result must first load its rows from the journal.
@@ -108,7 +108,7 @@ export class LiveQuery {
    * Saves changed keys until the run's result arrives. Keys of all tables are saved, because a new schema may make the
    * query read other tables.
    */
-  collect(changes: readonly TableKeys[]): void {
+  saveKeysDuringRun(changes: readonly TableKeys[]): void {
     for (const { table, keys } of changes) for (const key of keys) this.#changedDuringRun.add(table, key);
   }
 
@@ -116,9 +116,9 @@ export class LiveQuery {
    * Updates the result by key. Starts a whole run instead if the SQL does not allow updates by key, or if the update
    * takes too long. The changes stay pending until `publish` sends them.
    */
-  update(changes: readonly TableKeys[]): void {
+  updateByKey(changes: readonly TableKeys[]): void {
     const updates = this.tracker.readUpdates(changes);
-    if (updates === "needs-whole-run") return this.runAgain();
+    if (updates === "needs-whole-run") return this.requestWholeRun();
     for (const [key, cells] of updates) this.result.set(key, cells);
     // An update by key does not reorder rows, so a new client of a sorted query has to wait for a whole run.
     if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#canServeNewClient = false;
@@ -126,7 +126,7 @@ export class LiveQuery {
     if (limitError !== undefined) return this.#engine.end(this, limitError);
     // For updates by key, the tracker remembers every _match_ (a combination of joined rows). If the matches exceed
     // their limit, start a whole run, which discards them.
-    if (this.tracker.matchCount > this.budget.matchesMax()) this.runAgain();
+    if (this.tracker.matchCount > this.budget.matchesMax()) this.requestWholeRun();
     this.#claimMemory(this.result.size, this.result.bytes);
   }
 
@@ -183,7 +183,7 @@ export class LiveQuery {
     };
   }
 
-  /** `LiveQueries` passes all changed keys to `collect` while the query is in the set `collecting`. */
+  /** `LiveQueries` passes all changed keys to `saveKeysDuringRun` while the query is in the set `collecting`. */
   #startCollectingKeys(): void {
     this.#changedDuringRun.clear();
     this.#engine.collecting.add(this);
@@ -216,7 +216,7 @@ export class LiveQuery {
     const isRanked = plan.isSorted && this.spec.form === "ranked"; // Each row gets a number by which clients sort it.
     await this.#runInChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));
     this.columns = plan.columns;
-    if (isFirst) this.#engine.journal.define(this, this.result.changeId); // The query now survives a restart.
+    if (isFirst) this.#engine.journal.storeDefinition(this, this.result.changeId); // The query now survives a restart.
     this.#canServeNewClient = true;
 
     for (const { onReady } of this.#waitingClients.splice(0)) onReady();
@@ -244,7 +244,7 @@ export class LiveQuery {
     if (changes.length > 0) {
       this.#engine.inOneSnapshot(() => {
         // Test the flag inside the snapshot, because `inOneSnapshot` requests a run if it detects a new schema.
-        if (!this.#isRunRequested) this.update(changes);
+        if (!this.#isRunRequested) this.updateByKey(changes);
       });
     }
     this.#engine.publish(this);
@@ -254,7 +254,7 @@ export class LiveQuery {
   /** Records the result's new size. If all queries together are then too large, some are closed. */
   #claimMemory(rows: number, bytes: number): void {
     this.budget.record(rows, bytes, this.tracker.matchCount);
-    this.#engine.makeRoom();
+    this.#engine.evictUntilWithinLimits();
   }
 
   /** Runs a generator to its end. After each chunk of steps, it publishes the changes and lets other queries run. */

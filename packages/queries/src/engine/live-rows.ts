@@ -26,7 +26,7 @@ export interface Counters {
   readonly lastRowId: number;
 }
 
-/** What has happened since the last `take`. */
+/** What has happened since the last `takePendingChanges`. */
 export interface RowChanges extends Counters {
   readonly lines: readonly string[];
   /** The changed rows by their id. A deleted row is undefined. */
@@ -50,7 +50,7 @@ export class LiveRows {
   #bytes = 0;
   #changeId: number;
   #lastRowId: number;
-  /** The change events and the changed rows that `take` has yet to hand out. */
+  /** The change events and the changed rows that `takePendingChanges` has yet to hand out. */
   #pendingLines: string[] = [];
   #pendingRows = new Map<number, LiveRow | undefined>();
 
@@ -127,7 +127,7 @@ export class LiveRows {
     this.#rows = rowsInResultOrder;
   }
 
-  take(): RowChanges {
+  takePendingChanges(): RowChanges {
     const taken = {
       lines: this.#pendingLines,
       rows: this.#pendingRows,

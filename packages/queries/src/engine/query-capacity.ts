@@ -8,7 +8,7 @@
  */
 import { AppError, type FairShares } from "@patina/base";
 import { fairSize, queryToEvict, type Sized } from "./fair-sizes.js";
-import { displaced, type LiveQueriesLimits, unknownQuery } from "./limits.js";
+import { evictionError, type LiveQueriesLimits, unknownQuery } from "./limits.js";
 import type { LiveQuery } from "./live-query.js";
 import type { Unit, Usage } from "./query-budget.js";
 
@@ -47,7 +47,7 @@ export class QueryCapacity {
     const dormant = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
     if (dormant !== undefined) return { query: dormant, error: unknownQuery(dormant.id) };
     const query = this.#queries.get(this.#callers.itemToEvictFor(caller) ?? "");
-    if (query !== undefined) return { query, error: displaced("queries") };
+    if (query !== undefined) return { query, error: evictionError("queries") };
     throw new AppError("too-many", `${this.#queries.size} live queries are open already`, {
       hint: "Close some, or share them: subscribers with the same text and parameters share one query.",
     });

@@ -39,5 +39,5 @@ export interface QueryContext<Query> extends RunPorts, TrackerContext<Query> {
   /** The size to which the query is entitled, even if other callers' queries must be closed to make room. */
   fairSize(query: Query, unit: Unit): number;
   /** Closes queries of the callers that use the most, until the totals are within their limits. */
-  makeRoom(): void;
+  evictUntilWithinLimits(): void;
 }

@@ -1,6 +1,6 @@
 /**
  * Describes what a client of a live query has subscribed to: the SQL, its parameters, and the format of the rows.
- * Clients with equal descriptions share one query, which is found by the hash from `identityOf`.
+ * Clients with equal descriptions share one query, which is found by the hash from `hashOfSpec`.
  */
 import { createHash } from "node:crypto";
 import { sizeOfValue, type SqlValue } from "@patina/base";
@@ -17,7 +17,7 @@ export interface QuerySpec {
 }
 
 /** Returns the query's hash. Clients see it, so it must be the same on every node and in every release. */
-export function identityOf({ sql, params, form }: QuerySpec): string {
+export function hashOfSpec({ sql, params, form }: QuerySpec): string {
   const names = Object.keys(params).sort();
   const values = isPositional(params) ? params : names.flatMap((name) => [name, params[name] ?? null]);
   const text = `${sql}\n${values.map(withType).join("")}${form === "plain" ? "" : `\0${form}`}`;

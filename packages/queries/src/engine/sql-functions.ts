@@ -26,7 +26,7 @@ export function meansNow(value: SqlValue | undefined): boolean {
   return text === undefined || (typeof text === "string" && /^(now|subsec|subsecond)$/i.test(text));
 }
 
-export function dependsOnTime(what: string): AppError {
+export function currentTimeError(what: string): AppError {
   return new AppError("subscription-unsupported", `a live query cannot have ${what}, which reads the current time`, {
     hint: "Compute the time in the program and pass it as a parameter.",
   });
@@ -47,7 +47,7 @@ export function addLiveFunctions(db: Database, onTick: () => void): void {
   for (const [name, timePositions] of TIME_ARGUMENTS) {
     const callOriginal = originalFunction(name);
     db.function(name, { deterministic: true, varargs: true, safeIntegers: true }, (...values: unknown[]) => {
-      if (timePositions.some((at) => meansNow(values[at] as SqlValue | undefined))) throw dependsOnTime(`${name}()`);
+      if (timePositions.some((at) => meansNow(values[at] as SqlValue | undefined))) throw currentTimeError(`${name}()`);
       return callOriginal(values);
     });
   }

@@ -11,7 +11,7 @@ import { sqlError } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 import { tooLarge } from "./limits.js";
 import type { KeyedPlan } from "./plan/keyed-plan.js";
-import { groupOf, isGarbled, matchText } from "./plan/match.js";
+import { groupOf, mayHaveInvalidUtf8, matchText } from "./plan/match.js";
 import { type Plan, planOf } from "./plan/plan.js";
 import type { QuerySpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
@@ -142,10 +142,10 @@ export class WholeRuns {
         if (matches.length > matchesMax) return undefined;
         if (keyed.unit === "row") continue;
         // An update rereads a whole group, so the group must be small. The update finds the group by its GROUP BY
-        // values, which fails if those values contain invalid UTF-8 (`isGarbled`).
+        // values, which fails if those values contain invalid UTF-8 (`mayHaveInvalidUtf8`).
         const group = groupOf(match);
         const size = (groupSizes.get(group) ?? 0) + 1;
-        if (size > groupRowsMax || isGarbled(group)) return undefined;
+        if (size > groupRowsMax || mayHaveInvalidUtf8(group)) return undefined;
         groupSizes.set(group, size);
       }
     } catch {

@@ -80,7 +80,7 @@ export class ChangeDispatcher {
       changes: this.#queuedKeys.take(keysPerRequestMax),
       // Under constant writes, the queue never empties, and no mark would be sent. A query whose clients have waited
       // for `markWithinMs` therefore gets a full run, which reads one snapshot, and so always ends in a mark.
-      overdue: this.#marks.waitingSince(this.#nowMs() - markWithinMs),
+      overdue: this.#marks.queriesWaitingSince(this.#nowMs() - markWithinMs),
     };
     this.#hasNewSchema = false;
     this.#thread.askWithin(threadSilentMs, request, (reply) => this.#onReply(reply));

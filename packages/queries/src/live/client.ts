@@ -73,7 +73,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   /** True while rows remain to be fetched. */
-  get hasRows(): boolean {
+  get hasRowsToFetch(): boolean {
     return this.#fetchRows !== undefined;
   }
 
@@ -99,7 +99,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
    */
   fail({ code, message, hint }: Pick<LiveFailure, "code" | "message"> & { readonly hint?: string | undefined }): void {
     if (this.#hasEnded) return;
-    if (this.hasRows) this.#dropUnsent();
+    if (this.hasRowsToFetch) this.#dropUnsent();
     const errorLine = this.#hasBareErrors ? { error: message } : { error: message, code, hint };
     this.#queue.addUncounted(`${JSON.stringify(errorLine)}\n`);
     this.#end();
@@ -149,7 +149,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
 
   async #takeRows(): Promise<string | undefined> {
     const chunk = await this.#fetchRows?.();
-    if (!this.hasRows) return undefined; // All rows are sent, or the client has left meanwhile.
+    if (!this.hasRowsToFetch) return undefined; // All rows are sent, or the client has left meanwhile.
     if (chunk === undefined || chunk.isLast) this.#fetchRows = undefined;
     return chunk?.lines;
   }

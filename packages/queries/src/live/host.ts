@@ -11,7 +11,7 @@
 import { AppError, type ChangedRow, FairShares } from "@patina/base";
 import { assertShortSql } from "@patina/database/threads";
 import { monotonicMs } from "@patina/system";
-import { displaced } from "../engine/limits.js";
+import { evictionError } from "../engine/limits.js";
 import { type LiveParams } from "../engine/live-parameters.js";
 import { ChangeDispatcher } from "./change-dispatcher.js";
 import { LiveClient, type RowsChunk } from "./client.js";
@@ -169,7 +169,7 @@ export class LiveQueriesHost {
     if (loser === undefined)
       throw new AppError("too-many", `${size} clients already follow live queries`, { hint: "Use another agent." });
     this.#slots.delete(loser);
-    loser.end(displaced("clients"));
+    loser.end(evictionError("clients"));
   }
 
   /** Creates the stream of a client that the thread has attached to its query. */

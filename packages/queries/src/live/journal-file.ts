@@ -36,7 +36,7 @@ export class JournalFile {
       this.#recordIdentity(boot);
       return this.#db;
     } catch (thrown) {
-      return this.replace(thrown);
+      return this.fallBackToMemory(thrown);
     }
   }
 
@@ -44,7 +44,7 @@ export class JournalFile {
    * Deletes a failed journal, and returns an in-memory database instead. Throws if the file cannot be deleted, because
    * the next start would trust it.
    */
-  replace(thrown: unknown): Database {
+  fallBackToMemory(thrown: unknown): Database {
     this.#remove();
     this.#warn(
       `cannot use ${this.#path} (${messageOf(thrown)}): clients of live queries will start over after a restart`,

@@ -30,14 +30,14 @@ const runs = new RunPool(path, config);
 // that use `subscribers` cannot run before both exist, because no query starts until a client joins.
 const live = new LiveQueries({
   db,
-  journal: new Journal(file.open(), config, (thrown) => file.replace(thrown)),
+  journal: new Journal(file.open(), config, (thrown) => file.fallBackToMemory(thrown)),
   limits: config,
   newId: newLiveQueryId,
   newFirstChangeId: () => firstChangeId ?? newCounter(),
   nowMs: () => systemNow().monotonicMs,
   pause: async () => new Promise((resolve) => setImmediate(resolve)),
   run: async (id, buildRequest) => {
-    const caller = subscribers.shareOf(id); // API callers take turns at the child processes.
+    const caller = subscribers.lastCallerOf(id); // API callers take turns at the child processes.
     return runs.run(id, caller, buildRequest);
   },
   onChanges: (queryChanges) => {
@@ -49,9 +49,9 @@ const live = new LiveQueries({
   // A full run has finished, so the clients' rows are consistent.
   onExact: (id) => send({ kind: "exact", id }),
   // The query has no clients and is no longer updated, so cancel its run.
-  onDormant: (id) => runs.forget(id, unknownQuery(id)),
+  onDormant: (id) => runs.cancelAndForget(id, unknownQuery(id)),
   onEnded: (id, error) => {
-    runs.forget(id, error);
+    runs.cancelAndForget(id, error);
     subscribers.onEnded(id);
     send({ kind: "ended", id, failure: failureOf(error) });
   },
@@ -84,7 +84,7 @@ async function perform(request: LiveRequest, reply: (reply: LiveReply) => void):
       live.onChanges(request.changes);
       // The clients of these queries have waited too long for a consistent result, which a full run guarantees.
       for (const id of request.overdue) live.runWhole(id);
-      return reply({ kind: "applied", running: live.running(), isAwake: live.isAwake });
+      return reply({ kind: "applied", running: live.running(), isAwake: live.hasActiveQueries });
     case "stop":
       await runs.close();
       file.close();

@@ -46,7 +46,7 @@ export class MarkWaiters {
   }
 
   /** The queries with a client that has waited since this time or longer. */
-  waitingSince(sinceMs: number): string[] {
+  queriesWaitingSince(sinceMs: number): string[] {
     return [...this.#waiting].flatMap(([id, waiting]) => (waiting.sinceMs <= sinceMs ? [id] : []));
   }
 }

@@ -66,7 +66,7 @@ test("a table that is dropped and recreated at once shows none of its old rows",
   commit({ table: "notes", values: { id: "a" } });
   const notes = await begun("SELECT id FROM notes");
   apply(KEPT, ["notes"]);
-  commit(database.schemas.drop(["notes"]));
+  commit(database.schemas.buildDropWrite(["notes"]));
   apply(KEPT + NOTES); // Both changes happen in one turn, before the thread gets a request.
   expect((await notes.next()).value).toBe('{"change":["delete",1,["a"],1]}\n');
 });

@@ -7,7 +7,7 @@
  * - If those changes have been dropped, a client that allows it (`mayReset`) gets a `reset` line, and starts over.
  */
 import { asAppError, messageOf, must } from "@patina/base";
-import { refuseSecrets } from "@patina/database/threads";
+import { assertNoSecretTables } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
 import { unknownQuery } from "../engine/limits.js";
 import type { LiveQueries } from "../engine/live-queries.js";
@@ -105,7 +105,7 @@ export class Subscribers {
   }
 
   /** Returns the caller whose share of the limits pays for the query's full runs. */
-  shareOf(id: string): string {
+  lastCallerOf(id: string): string {
     return this.#retention.lastCaller(id);
   }
 
@@ -117,16 +117,16 @@ export class Subscribers {
   #findOrCreateQuery({ query, options }: LiveJoin, caller: string, mayCreate: boolean): string {
     const isId = typeof query === "string";
     // Near the limits that all queries share, free the memory of other queries that have no clients.
-    if (this.#live.isCrowded) {
+    if (this.#live.isNearSharedLimits) {
       const idToKeep = isId ? query : this.#live.find(query);
       this.#retention.makeUnusedDormant(idToKeep);
     }
     if (isId) {
       if (!this.#retention.has(query)) throw unknownQuery(query);
-      if (options.mayReadSecrets !== true) refuseSecrets(this.#live.sqlOf(query));
+      if (options.mayReadSecrets !== true) assertNoSecretTables(this.#live.sqlOf(query));
       return query;
     }
-    if (options.mayReadSecrets !== true) refuseSecrets(query.sql);
+    if (options.mayReadSecrets !== true) assertNoSecretTables(query.sql);
     const id = mayCreate ? this.#live.open(query, caller) : this.#live.find(query);
     if (id === undefined) throw unknownQuery("with this text and these parameters");
     return id;

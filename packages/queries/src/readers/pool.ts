@@ -53,7 +53,7 @@ const THE_AGENT: Requester = { share: "", mayReadSecrets: false };
  * Makes a trial run of a transaction: the process runs the statements, records the changed rows, and rolls back. Once
  * the promise settles, the process holds no lock. Aborting `signal` kills the process.
  */
-export type Rehearse = (
+export type RunTrial = (
   statements: readonly Statement[],
   withinMs: number,
   signal: AbortSignal,
@@ -131,9 +131,9 @@ export class ReaderPool {
    * Reserves a process, and calls `write` with a function that makes a trial run (a _rehearsal_) in that process. Other
    * writes wait for `write`, so it is called only once the process is ready. Throws like `query` if it exceeds a limit.
    */
-  async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, requester = THE_AGENT): Promise<T> {
+  async withTrialRunner<T>(write: (rehearse: RunTrial) => Promise<T>, requester = THE_AGENT): Promise<T> {
     const { reader, job } = await this.#startJob(WRITE, this.#config.deadlineMs, requester);
-    const rehearse: Rehearse = async (statements, withinMs, signal) => {
+    const rehearse: RunTrial = async (statements, withinMs, signal) => {
       const deadlineTimer = setTimeout(() => job.fail(ranTooLong(WRITE, withinMs)), withinMs);
       signal.addEventListener("abort", () => job.fail(signal.reason as AppError));
       try {
@@ -143,7 +143,7 @@ export class ReaderPool {
       } finally {
         clearTimeout(deadlineTimer);
         // If the process was killed, wait until it has exited and so released its locks.
-        await reader.settled();
+        await reader.waitForExitIfKilled();
       }
     };
     try {
@@ -167,7 +167,7 @@ export class ReaderPool {
   async #startJob(work: WorkKind, deadlineMs: number, { share: caller, signal }: Requester): Promise<RunningJob> {
     if (signal?.aborted === true) throw cancelled(work);
     const turnGranted = deferred();
-    const leaveQueue = this.#queue.ask(caller, turnGranted.resolve);
+    const leaveQueue = this.#queue.enqueue(caller, turnGranted.resolve);
     const queuedAtMs = monotonicMs();
     const job = new Job({ work, deadlineMs, signal, processes: this.#processes, leaveQueue });
     await Promise.race([turnGranted.promise, job.ended]);

@@ -47,17 +47,17 @@ export class ReaderProcesses {
   release(reader: Reader): void {
     if (!this.#all.has(reader)) return;
     const { memoryBytesMax, idleMs } = this.#limits;
-    if (memoryBytes(reader.pid) > memoryBytesMax / 2) void reader.end(stopping());
+    if (memoryBytes(reader.pid) > memoryBytesMax / 2) void reader.kill(stopping());
     else this.#idle.set(reader, setTimeout(() => this.#stopIdle(reader), idleMs).unref());
   }
 
   /** Kills a busy process, whose work then fails with this error. */
   kill(reader: Reader, error: AppError): void {
-    if (this.#all.has(reader)) void reader.end(error);
+    if (this.#all.has(reader)) void reader.kill(error);
   }
 
   killAll(): Promise<unknown> {
-    return Promise.all([...this.#all].map((reader) => reader.end(stopping())));
+    return Promise.all([...this.#all].map((reader) => reader.kill(stopping())));
   }
 
   #spawn(work: WorkKind): Reader {
@@ -74,7 +74,7 @@ export class ReaderProcesses {
 
   #stopIdle(reader: Reader): void {
     this.#removeFromIdle(reader);
-    void reader.end(stopping());
+    void reader.kill(stopping());
   }
 
   #removeFromIdle(reader: Reader): void {

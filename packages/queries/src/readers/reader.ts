@@ -35,7 +35,9 @@ export class Reader {
       const gone = (why: string): void => {
         this.#isGone = true;
         resolve();
-        void this.end(new AppError("internal", `a reader process ended unexpectedly (${why})`, { hint: "Ask again." }));
+        void this.kill(
+          new AppError("internal", `a reader process ended unexpectedly (${why})`, { hint: "Ask again." }),
+        );
         onGone();
       };
       this.#process.on("exit", (status, signal) => gone(signal ?? `status ${status}`));
@@ -58,7 +60,7 @@ export class Reader {
   }
 
   /** If the process was killed, waits until it has exited and so released its locks. Otherwise resolves immediately. */
-  async settled(): Promise<void> {
+  async waitForExitIfKilled(): Promise<void> {
     if (this.#exitReason !== undefined) await this.#gone;
   }
 
@@ -75,7 +77,7 @@ export class Reader {
   }
 
   /** Kills the process. Pending and later requests fail with the error of the first call. */
-  async end(error: AppError): Promise<void> {
+  async kill(error: AppError): Promise<void> {
     this.#exitReason ??= error;
     this.#pending?.reject(this.#exitReason);
     this.#pending = undefined;
@@ -86,7 +88,7 @@ export class Reader {
 
   async #start(settings: ReaderSettings, startMs: number): Promise<void> {
     const endIfStarting = (): void => {
-      if (!this.#hasStarted) void this.end(notStarted(startMs));
+      if (!this.#hasStarted) void this.kill(notStarted(startMs));
     };
     // Node runs timers before it reads messages, so after a stall of the agent the answer may already have arrived.
     const timer = setTimeout(() => setImmediate(endIfStarting), startMs);
@@ -94,7 +96,7 @@ export class Reader {
       await this.ask({ kind: "open", settings });
       this.#hasStarted = true;
     } catch (thrown) {
-      void this.end(asAppError(thrown));
+      void this.kill(asAppError(thrown));
       throw thrown;
     } finally {
       clearTimeout(timer);

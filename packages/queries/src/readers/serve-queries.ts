@@ -6,7 +6,7 @@
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { TrialRunner } from "@patina/database";
-import { refuseSecrets, sqlError } from "@patina/database/threads";
+import { assertNoSecretTables, sqlError } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "@patina/system";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
@@ -116,7 +116,7 @@ class Connection {
   }
 
   #startQuery({ sql, params, mayReadSecrets }: Extract<ReaderRequest, { kind: "start" }>): ReaderReply {
-    if (!mayReadSecrets) refuseSecrets(this.#dialect.translate?.(sql) ?? sql);
+    if (!mayReadSecrets) assertNoSecretTables(this.#dialect.translate?.(sql) ?? sql);
     const { rows, ...heading } = this.#dialect.start(this.#db, sql, params);
     this.#running = { rows, sent: 0 };
     return { kind: "started", ...heading };

@@ -73,7 +73,7 @@ test("a caller that leaves does not end the starting process", async () => {
 test("a transaction that times out does not end the starting process", async () => {
   const { pool, children } = gatedPool({ deadlineMs: 1 });
   for (let tries = 0; tries < 3; tries++) {
-    const write = pool.rehearsing(async () => "written");
+    const write = pool.withTrialRunner(async () => "written");
     await expect(write).rejects.toMatchObject({ message: expect.stringContaining("still starting"), hint: NO_BLAME });
   }
   expect(children.map(({ killed }) => killed)).toEqual([false]);

@@ -5,7 +5,7 @@ import { Turns } from "./turns.js";
 /** The first letter of a name is its caller. */
 function asking(turns: Turns, names: readonly string[]): { begun: string[]; end: (name: string) => void } {
   const begun: string[] = [];
-  const ends = new Map(names.map((name) => [name, turns.ask(name.charAt(0), () => begun.push(name))]));
+  const ends = new Map(names.map((name) => [name, turns.enqueue(name.charAt(0), () => begun.push(name))]));
   return { begun, end: (name) => ends.get(name)?.() };
 }
 

@@ -32,7 +32,7 @@ export class Turns {
    * Calls `begin` when it is this work's turn, perhaps at once. The returned function ends the turn or the wait. Throws
    * `too-many`.
    */
-  ask(caller: string, begin: () => void): () => void {
+  enqueue(caller: string, begin: () => void): () => void {
     const callerQueue = this.#waiting.get(caller) ?? new Set();
     const totalWaiting = [...this.#waiting.values()].reduce((sum, { size }) => sum + size, 0);
     const { queriesQueuedMax } = this.#limits;

@@ -8,7 +8,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectSecurely, type ConnectionOptions } from "node:tls";
 import type { Check } from "@patina/consul-protocol";
 import { type Address, isIpv4, isIpv6 } from "@patina/endpoints";
-import { hostAuthorities } from "@patina/system";
+import { hostCaContext } from "@patina/system";
 
 /** If an address has not connected within this time, the next one is tried in parallel. */
 const NEXT_ADDRESS_AFTER_MS = 100;
@@ -41,7 +41,7 @@ export async function connectTo(attempt: Attempt, address: Address | undefined):
 
 /** Returns the TLS options that verify the server against this host's CAs, unless the check turns verification off. */
 export function trustOf({ isTlsVerified }: Check): Pick<ConnectionOptions, "rejectUnauthorized" | "secureContext"> {
-  return isTlsVerified ? { rejectUnauthorized: true, secureContext: hostAuthorities() } : { rejectUnauthorized: false };
+  return isTlsVerified ? { rejectUnauthorized: true, secureContext: hostCaContext() } : { rejectUnauthorized: false };
 }
 
 /**

@@ -29,7 +29,7 @@ function start(rowState = "started", web = service): HealthChecks {
     earlier,
     reports: new TtlReports({ dir, worker: "w" }, () => undefined),
   });
-  health.follow("consul", { services: [web], problems: [] });
+  health.syncWithListing("consul", { services: [web], problems: [] });
   return health;
 }
 
@@ -66,7 +66,7 @@ test.each([
 
 test("without saved reports the row tells, and a service is given up after a minute of failure", () => {
   const [health, givenUp] = [start("stopped"), new Set<string>()];
-  health.onGivenUp((id) => givenUp.add(id));
+  health.onCriticalTooLong((id) => givenUp.add(id));
   vi.advanceTimersByTime(MINUTE_MS - 1);
   expect([...givenUp]).toEqual([]);
   vi.advanceTimersByTime(1);
@@ -77,7 +77,7 @@ test("a TTL of a year and a removal after a month take that long", () => {
   const long = { ...Check, TTL: "8760h", DeregisterCriticalServiceAfter: "720h" };
   const health = start("started", readService({ Name: "web", Check: long }, "request").service);
   const givenUp: string[] = [];
-  health.onGivenUp((id) => givenUp.push(id));
+  health.onCriticalTooLong((id) => givenUp.push(id));
   vi.advanceTimersByTime(8759 * 60 * MINUTE_MS);
   expect(resultOf(health)).toMatchObject({ status: "passing" });
   vi.advanceTimersByTime(720 * 60 * MINUTE_MS);
@@ -91,8 +91,8 @@ test("a check's id that another service has, or had, is reported", () => {
   const register = (Name: string): void =>
     registrations.register(readService({ Name, Check: { CheckID: "c", TTL: "1m" } }, "request").service, false);
   ["a", "b"].forEach(register);
-  health.follow("consul", registrations.listing());
-  expect(health.sharedIds("consul")).toEqual([
+  health.syncWithListing("consul", registrations.listing());
+  expect(health.duplicateIdWarnings("consul")).toEqual([
     expect.stringContaining("service a and service b both have the check c"),
   ]);
   registrations.registerCheck(readSeparateCheck({ Name: "c", ServiceID: "b", TTL: "1m" }, "request"));

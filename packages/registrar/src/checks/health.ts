@@ -1,14 +1,20 @@
 /**
  * Runs all health checks of a registrar, the process that writes one row for each service of its host (the _worker_).
  * The registrar finds services in several sources (Docker, files and the Consul API), and passes each source's current
- * list to `follow`, which starts and stops checks to match. The results decide which services get traffic.
+ * list to `syncWithListing`, which starts and stops checks to match. The results decide which services get traffic.
  *
  * All sources share one `HealthChecks`, because the worker's own checks and maintenance mode apply to the services of
  * every source.
  */
 import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
-import { type DiscoveredService, type Listing, nameOf, type SourceName, WHOLE_WORKER } from "../listing.js";
+import {
+  type DiscoveredService,
+  type Listing,
+  describeServiceOrWorker,
+  type SourceName,
+  WHOLE_WORKER,
+} from "../listing.js";
 import type { WorkerLocation } from "../worker-address.js";
 import { type CheckHistory, initialState } from "./initial-state.js";
 import { type InitialState, RunningCheck } from "./running-check.js";
@@ -62,7 +68,7 @@ export class HealthChecks {
   }
 
   /** Starts, restarts and stops checks to match a source's current list of services. */
-  follow(source: SourceName, listing: Listing): void {
+  syncWithListing(source: SourceName, listing: Listing): void {
     if (this.#isStopped) return;
     const previousListing = this.#listings.get(source);
     const isFirstListing = previousListing === undefined;
@@ -116,7 +122,7 @@ export class HealthChecks {
     }
     const running = new RunningCheck(wanted, this.#options.worker, initial, {
       onChanged: () => void this.#events.emit("changed"),
-      onGivenUp: () => void this.#events.emit("given-up", serviceId),
+      onCriticalTooLong: () => void this.#events.emit("given-up", serviceId),
     });
     this.#checksByKey.set(key, { source, serviceId, isSeparate, existedAtStart, running });
   }
@@ -138,7 +144,7 @@ export class HealthChecks {
    * Calls `listener` with the id of a service that has been failing for longer than
    * `deregister_critical_service_after`.
    */
-  onGivenUp(listener: (id: string) => void): void {
+  onCriticalTooLong(listener: (id: string) => void): void {
     this.#events.on("given-up", listener);
   }
 
@@ -151,14 +157,14 @@ export class HealthChecks {
   }
 
   /** Returns the reason why a service, or `WHOLE_WORKER`, is in maintenance mode, or undefined if it is not. */
-  maintenanceOf(id: string): string | undefined {
+  maintenanceReasonOf(id: string): string | undefined {
     const kept = this.#options.keptMaintenance?.get(id);
     if (kept !== undefined) return `(ending it needs --consul) ${kept}`;
     return this.#listings.get("consul")?.maintenance?.get(id);
   }
 
   /** Returns a warning for each check of this source whose id another check already uses. Ignores Docker's checks. */
-  sharedIds(source: SourceName): string[] {
+  duplicateIdWarnings(source: SourceName): string[] {
     const serviceIdByCheckId = new Map<string, string>();
     const warnings: string[] = [];
     for (const watched of this.checks()) {
@@ -168,7 +174,7 @@ export class HealthChecks {
       if (firstServiceId === undefined) {
         serviceIdByCheckId.set(check.id, watched.serviceId);
       } else if (watched.source === source) {
-        const both = `${nameOf(firstServiceId)} and ${nameOf(watched.serviceId)}`;
+        const both = `${describeServiceOrWorker(firstServiceId)} and ${describeServiceOrWorker(watched.serviceId)}`;
         warnings.push(`${both} both have the check ${check.id}, so a report counts for both: give each its own id`);
       }
     }
@@ -183,7 +189,7 @@ export class HealthChecks {
     for (const [key, { running }] of ttlChecks) {
       const result = { status, output: output.slice(0, running.check.outputCharsMax) };
       const ttlMs = running.check.intervalMs;
-      this.#options.reports.take(key, result, ttlMs); // Saves the report, so that it survives a restart.
+      this.#options.reports.setAndSaveIfNewStatus(key, result, ttlMs); // Saves the report, so that it survives a restart.
       running.report(result);
     }
     return ttlChecks.length > 0;

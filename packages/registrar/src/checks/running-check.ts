@@ -29,7 +29,7 @@ export interface CheckEvents {
   /** Called when the status changes, or the first result arrives. */
   readonly onChanged: () => void;
   /** Called when the check has been critical for its `removeAfterMs`, so that the service should be deregistered. */
-  readonly onGivenUp: () => void;
+  readonly onCriticalTooLong: () => void;
 }
 
 export interface CheckTarget {
@@ -61,7 +61,7 @@ export class RunningCheck {
   #hasResult: boolean;
   /** The timer for the next probe, or for the expiry of a TTL check. */
   #nextTimer: LongTimer | undefined;
-  /** Runs while the check is critical, and calls `onGivenUp` after `removeAfterMs`. */
+  /** Runs while the check is critical, and calls `onCriticalTooLong` after `removeAfterMs`. */
   #deregisterTimer: LongTimer | undefined;
 
   constructor(
@@ -126,7 +126,7 @@ export class RunningCheck {
       this.#deregisterTimer?.cancel();
       this.#deregisterTimer = undefined;
     } else if (removeAfterMs !== undefined && this.#deregisterTimer === undefined) {
-      this.#deregisterTimer = new LongTimer(this.#events.onGivenUp, removeAfterMs);
+      this.#deregisterTimer = new LongTimer(this.#events.onCriticalTooLong, removeAfterMs);
     }
   }
 

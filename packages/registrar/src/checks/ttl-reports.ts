@@ -50,7 +50,7 @@ export class TtlReports {
   }
 
   /** Records an update from a service. If the status has changed, it is saved before this returns. */
-  take(key: string, result: Result, ttlMs: number): void {
+  setAndSaveIfNewStatus(key: string, result: Result, ttlMs: number): void {
     const isChanged = this.last(key, ttlMs)?.status !== result.status;
     this.set(key, result, ttlMs);
     if (isChanged) this.save();

@@ -4,14 +4,14 @@
  * that differ are read again for a while, so that mere replication lag is not reported.
  */
 import { AppError } from "@patina/base";
-import { reportIn } from "@patina/endpoints";
+import { parseRegistrarReport } from "@patina/endpoints";
 import { persistentFindings } from "@patina/operator";
 import { z } from "zod";
 import { ANY_NAME, type ConsulApi, TOKEN_HINT } from "../follow/consul-api.js";
 import { Datacenter } from "./datacenter.js";
 import { type Difference, isNamedBy } from "./differences.js";
 import { compareOnce, type PatinaSide, type Round } from "./round.js";
-import { blindRegistrar } from "./unsupported.js";
+import { blindSpotDifferences } from "./unsupported.js";
 
 /** On each host, a registrar copies Consul's services to Patina. This selects the running registrars' own reports. */
 const REGISTRAR_REPORTS_SQL =
@@ -79,7 +79,9 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
     ...found.differences,
     ...unsupportedFields,
     ...(await datacenter.unsupported(requestedServices)),
-    ...reports.flatMap(([worker, report]) => blindRegistrar(String(worker), reportIn(String(report)).problems)),
+    ...reports.flatMap(([worker, report]) =>
+      blindSpotDifferences(String(worker), parseRegistrarReport(String(report)).problems),
+    ),
   ];
   return {
     ...found,

@@ -6,7 +6,13 @@
 import { z } from "zod";
 import { ANY_NAME, type ConsulApi, type Reply } from "../follow/consul-api.js";
 import type { Difference } from "./differences.js";
-import { hidden, type Listable, otherSpaces, preparedQueries, queryShape } from "./unsupported.js";
+import {
+  hiddenListDifference,
+  type Listable,
+  nonDefaultScopeDifferences,
+  preparedQueries,
+  queryShape,
+} from "./unsupported.js";
 
 const spacesShape = z.array(z.object({ Name: z.string() }));
 const permissionsShape = z.array(z.object({ Allow: z.boolean() }));
@@ -23,7 +29,7 @@ export class Datacenter {
 
   /** Reads one path. If Consul says that ACLs have filtered the response, the list `what` is recorded as hidden. */
   readonly read = async <T>(path: string, shape: z.ZodType<T>, what?: Listable): Promise<T> =>
-    this.#consul.documentIn(await this.#ask(path, what), shape);
+    this.#consul.parseReplyOrThrow(await this.#ask(path, what), shape);
 
   /**
    * Returns the unsupported features and the hidden lists, so call it after all other reads. Without `wanted`, it
@@ -33,9 +39,9 @@ export class Datacenter {
     await this.#checkPermissions();
     return [
       ...preparedQueries(await this.#list("/v1/query", z.array(queryShape), "queries"), wanted),
-      ...otherSpaces("namespace", await this.#list("/v1/namespaces", spacesShape, "namespaces")),
-      ...otherSpaces("partition", await this.#list("/v1/partitions", spacesShape, "partitions")),
-      ...[...this.#hidden].map(hidden),
+      ...nonDefaultScopeDifferences("namespace", await this.#list("/v1/namespaces", spacesShape, "namespaces")),
+      ...nonDefaultScopeDifferences("partition", await this.#list("/v1/partitions", spacesShape, "partitions")),
+      ...[...this.#hidden].map(hiddenListDifference),
     ];
   }
 
@@ -48,7 +54,7 @@ export class Datacenter {
     const reply = await this.#consul.ask(`/v1/internal/acl/authorize${this.#query}`, question);
     if (reply.body.includes("ACL support disabled")) return;
     // If Consul does not answer the question, neither permission is confirmed, so both lists count as hidden.
-    const [nodes, queries] = reply.status === 200 ? this.#consul.documentIn(reply, permissionsShape) : [];
+    const [nodes, queries] = reply.status === 200 ? this.#consul.parseReplyOrThrow(reply, permissionsShape) : [];
     if (nodes?.Allow !== true) this.#hidden.add("nodes");
     if (queries?.Allow !== true) this.#hidden.add("queries");
   }
@@ -59,7 +65,7 @@ export class Datacenter {
    */
   async #list<T>(path: string, shape: z.ZodType<T[]>, what: Listable): Promise<T[]> {
     const reply = await this.#ask(path, what);
-    return [403, 404].includes(reply.status) ? [] : this.#consul.documentIn(reply, shape);
+    return [403, 404].includes(reply.status) ? [] : this.#consul.parseReplyOrThrow(reply, shape);
   }
 
   async #ask(path: string, what: Listable | undefined): Promise<Reply> {

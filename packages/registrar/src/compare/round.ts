@@ -9,7 +9,7 @@ import { isIpv4, isIpv6 } from "@patina/endpoints";
 import { mapLimited } from "@patina/operator";
 import { addressesOfName } from "@patina/system";
 import { z } from "zod";
-import { isPlain } from "../follow/agent-state.js";
+import { shouldMirror } from "../follow/agent-state.js";
 import { readEntries, hostOf, instanceOf, type Read, patinaReader } from "./catalog-entries.js";
 import { type Difference, differencesOf } from "./differences.js";
 import { type Entry, nodeShape, unsupportedFieldDifferences } from "./unsupported.js";
@@ -45,8 +45,8 @@ export async function compareOnce(
     region === undefined ? [] : readEntries(patinaReader(region), wanted),
     region?.call(API.listWorkers, { query: { details: true } }),
   ]);
-  // `isPlain` leaves out the proxies and gateways of Consul's service mesh.
-  const comparedInConsul = consulEntries.filter(({ Service }) => isPlain(Service));
+  // `shouldMirror` leaves out the proxies and gateways of Consul's service mesh.
+  const comparedInConsul = consulEntries.filter(({ Service }) => shouldMirror(Service));
   let comparedInPatina: readonly Entry[] = patinaEntries;
   if (onlyConsulNodes) {
     const consulNodes = await readConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes");

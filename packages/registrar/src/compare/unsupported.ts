@@ -92,7 +92,7 @@ export function preparedQueries(
 }
 
 /** Reports each namespace or partition other than the default. */
-export function otherSpaces(
+export function nonDefaultScopeDifferences(
   kind: "namespace" | "partition",
   spaces: readonly { readonly Name: string }[],
 ): Difference[] {
@@ -101,7 +101,7 @@ export function otherSpaces(
 }
 
 /** Reports a list that Consul's ACLs may have filtered. */
-export function hidden(what: Listable): Difference {
+export function hiddenListDifference(what: Listable): Difference {
   const why = `Consul does not confirm that your token sees all ${what}. It needs read access to ${RULES[what]}, without exceptions`;
   return unsupported(`hidden:${what}`, why, { field: "hidden", consul: "unknown" });
 }
@@ -110,7 +110,7 @@ export function hidden(what: Listable): Difference {
  * Reports a registrar that cannot see all of its host's Consul services. Even if the catalogs agree now, it may miss
  * the next service.
  */
-export function blindRegistrar(node: string, problems: readonly string[]): Difference[] {
+export function blindSpotDifferences(node: string, problems: readonly string[]): Difference[] {
   const reasons = problems.flatMap((it) => (it.startsWith(BLIND_SPOT) ? it.slice(BLIND_SPOT.length) : []));
   return reasons.map((why) => unsupported(`registrar:${node}`, why, { node, field: "hidden", consul: "unknown" }));
 }

@@ -5,7 +5,7 @@
  */
 import { type PatinaClient, trustingFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
-import { relayed, type RelayedAnswer } from "@patina/consul-protocol";
+import { toRelayedAnswer, type RelayedAnswer } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
 
 export type CatalogRelay = (request: Request) => Promise<RelayedAnswer>;
@@ -21,7 +21,7 @@ const BLOCKING_WITHIN_MS = 660_000;
  * Forwards lookups to the worker's agent with the registrar's own credential, because clients of a local Consul agent
  * usually have none.
  */
-export function ownAgent(client: PatinaClient): CatalogRelay {
+export function relayToOwnAgent(client: PatinaClient): CatalogRelay {
   return async ({ url, signal }) => {
     const { pathname, searchParams } = new URL(url);
     searchParams.delete("token");
@@ -36,11 +36,11 @@ export function ownAgent(client: PatinaClient): CatalogRelay {
  * Forwards lookups to an agent's `[consul]` listener with the client's token. Throws `bad-request` if `base` is not a
  * URL.
  */
-export function consulListener(base: string): CatalogRelay {
+export function relayToConsulListener(base: string): CatalogRelay {
   if (!/^https?:\/\//.test(base)) throw new AppError("bad-request", `--consul-catalog ${base} is not a URL`);
   return async ({ url, signal, headers: sent }) => {
     const { pathname, search } = new URL(url);
     const headers = [...sent].filter(([name]) => ["authorization", "x-consul-token"].includes(name));
-    return relayed(await trustingFetch(new URL(pathname + search, base).href, { headers, signal }));
+    return toRelayedAnswer(await trustingFetch(new URL(pathname + search, base).href, { headers, signal }));
   };
 }

@@ -3,7 +3,7 @@
  * themselves here with their existing Consul libraries, and the registrar writes them to Patina. The server requires no
  * credential, so it listens only on loopback.
  */
-import { foreignProblem, type Port, isSafeName, serveApi } from "@patina/api";
+import { originOrHostProblem, type Port, isSafeName, serveApi } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
 import { isLoopback, listenError, parseAddress } from "@patina/system";
@@ -60,12 +60,12 @@ export class ConsulAgent implements Source {
     const registrations = this.#registrations;
     // Checks start at once, since a service may report its health in its very next request.
     const onChanged = (): void => {
-      health.follow("consul", registrations.listing());
+      health.syncWithListing("consul", registrations.listing());
       wake();
     };
     onChanged();
     // Deregister a service that has been failing for longer than its check allows.
-    health.onGivenUp((id) => {
+    health.onCriticalTooLong((id) => {
       try {
         if (registrations.deregister(id)) onChanged();
       } catch (thrown) {
@@ -75,7 +75,7 @@ export class ConsulAgent implements Source {
     const app = registrationRoutes({ registrations, health, self, onChanged, untilListed }, ({ req }) => {
       // Reject requests from web pages, which can reach loopback through a browser on this host. The argument `false`
       // lets clients other than browsers use any host name.
-      const problem = foreignProblem(
+      const problem = originOrHostProblem(
         { host: req.header("host"), origin: req.header("origin"), userAgent: req.header("user-agent") },
         isSafeName,
         false,

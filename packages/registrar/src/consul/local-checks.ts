@@ -25,7 +25,7 @@ export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
     });
   const maintenanceChecks = [WHOLE_WORKER, ...services.keys()].flatMap((id) => {
     // This is the reason for maintenance mode, or undefined if the mode is off.
-    const Notes = health.maintenanceOf(id);
+    const Notes = health.maintenanceReasonOf(id);
     const [checkId, noun] =
       id === WHOLE_WORKER ? ["_node_maintenance", "Node"] : [`_service_maintenance:${id}`, "Service"];
     const listed = checkOf(node, checkId, "critical", services.get(id));

@@ -4,7 +4,7 @@
  * agent.
  */
 import { hash32 } from "@patina/base";
-import { ConsulError, json, registered, route, type Self, USUAL_HEADERS } from "@patina/consul-protocol";
+import { ConsulError, json, consulServiceFields, route, type Self, USUAL_HEADERS } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
 import type { HealthChecks } from "../checks/health.js";
 import { type DiscoveredService, WHOLE_WORKER } from "../listing.js";
@@ -33,7 +33,10 @@ interface ServiceHealth {
 }
 
 export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void {
-  const serviceJson = (service: DiscoveredService): object => ({ ...registered(service), Datacenter: self.datacenter });
+  const serviceJson = (service: DiscoveredService): object => ({
+    ...consulServiceFields(service),
+    Datacenter: self.datacenter,
+  });
   route(app, "GET", "/v1/agent/services", (c) => {
     refuse(c, "filter", "Filter the whole list yourself, or ask /v1/catalog/ or /v1/health/");
     return json(c, Object.fromEntries(localServices(health).map((it) => [it.id, serviceJson(it)])));

@@ -10,8 +10,8 @@ import {
   consulApp,
   ConsulError,
   empty,
-  foreignScopes,
-  plainKeys,
+  unsupportedScopesIn,
+  normalizeFields,
   readSeparateCheck,
   readService,
   route,
@@ -83,10 +83,10 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
   put("service/maintenance/:id{.+}", (c, id) => {
     const reason = reasonIn(c, "service");
     // Maintenance mode can still be turned off for a service that no longer exists.
-    if (!hasService(id) && health.maintenanceOf(id) === undefined) throw unknownIdError("service", id);
-    registrations.maintain(id, reason);
+    if (!hasService(id) && health.maintenanceReasonOf(id) === undefined) throw unknownIdError("service", id);
+    registrations.setMaintenance(id, reason);
   });
-  put("maintenance", (c) => registrations.maintain(WHOLE_WORKER, reasonIn(c, "node")));
+  put("maintenance", (c) => registrations.setMaintenance(WHOLE_WORKER, reasonIn(c, "node")));
   put("check/register", async (c) => {
     const check = readSeparateCheck(await bodyOf(c), "request");
     if (check.serviceId !== WHOLE_WORKER && !hasService(check.serviceId))
@@ -100,7 +100,7 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
 
 /** Returns a warning for each Consul namespace, partition or similar scope in the request that Patina does not have. */
 function ignoredScopes({ req }: Context): string[] {
-  return foreignScopes(req).map(({ part, why }) => `${part} is ignored: ${why}`);
+  return unsupportedScopesIn(req).map(({ part, why }) => `${part} is ignored: ${why}`);
 }
 
 function addTtlUpdates(app: Hono, { health, untilListed }: Parts): void {
@@ -118,7 +118,7 @@ function addTtlUpdates(app: Hono, { health, untilListed }: Parts): void {
   for (const [verb, status] of Object.entries({ pass: "passing", warn: "warning", fail: "critical" }))
     route(app, "PUT", `/v1/agent/check/${verb}/:id{.+}`, async (c) => report(c, status, c.req.query("note")));
   route(app, "PUT", "/v1/agent/check/update/:id{.+}", async (c) => {
-    const { status = "", output } = (plainKeys(await bodyOf(c)) ?? {}) as { status?: unknown; output?: unknown };
+    const { status = "", output } = (normalizeFields(await bodyOf(c)) ?? {}) as { status?: unknown; output?: unknown };
     return report(c, status, output);
   });
 }

@@ -5,7 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import { completeCheck, type SeparateCheck, type Service } from "@patina/consul-protocol";
-import { type Listing, nameOf } from "../listing.js";
+import { type Listing, describeServiceOrWorker } from "../listing.js";
 import { StateFile, type StateLocation } from "../state-file.js";
 
 /** Registrations beyond these limits get status 429. */
@@ -106,7 +106,7 @@ export class Registrations {
    * Turns maintenance mode on, or off if `reason` is undefined. If it is already on, the first reason stays, as in
    * Consul.
    */
-  maintain(id: string, reason: string | undefined): void {
+  setMaintenance(id: string, reason: string | undefined): void {
     const reasons = new Map(this.#additions.maintenance);
     if (reason === undefined) reasons.delete(id);
     else reasons.set(id, reasons.get(id) ?? reason);
@@ -136,5 +136,5 @@ export class Registrations {
 function takeoverWarningsFor(known: readonly SeparateCheck[], added: { id: string; serviceId: string }): string[] {
   return known
     .filter(({ serviceId, check }) => check.id === added.id && serviceId !== added.serviceId)
-    .map(({ serviceId }) => `${nameOf(serviceId)} had a check with this id, and has lost it`);
+    .map(({ serviceId }) => `${describeServiceOrWorker(serviceId)} had a check with this id, and has lost it`);
 }

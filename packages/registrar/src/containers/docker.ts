@@ -19,7 +19,7 @@ import type { Listing, Source } from "../listing.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
 import { DockerApi } from "./docker-api.js";
 import { servicesOf } from "./services.js";
-import { isEnding } from "./stop-signal.js";
+import { signalMeansStopping } from "./stop-signal.js";
 
 /** The pause before a retry, which is also the interval at which Podman is polled. */
 const RETRY_AFTER_MS = 1000;
@@ -166,7 +166,7 @@ export class Docker implements Source {
 function withStopSignalApplied({ container, signals }: CachedContainer): Container[] {
   if (container === undefined) return [];
   const { monotonicMs } = systemNow();
-  const isStopping = [...signals].some(([signal, atMs]) => isEnding(container, signal, monotonicMs - atMs));
+  const isStopping = [...signals].some(([signal, atMs]) => signalMeansStopping(container, signal, monotonicMs - atMs));
   return [isStopping ? { ...container, State: { Status: "stopping" } } : container];
 }
 

@@ -57,7 +57,7 @@ export function withPrefix(labels: Labels, prefix: string): [string, string][] {
 }
 
 /** Converts the label `patina.check` to a check definition. Throws if the label is invalid. */
-export function ownCheck(label: string | undefined): object | undefined {
+export function parseCheckLabel(label: string | undefined): object | undefined {
   if (label === undefined) return undefined;
   const [whole, path] = /^(?:tcp|http:(\/\S*))(?: +(?:every|timeout)=\S+)*$/.exec(label.trim()) ?? [];
   if (whole === undefined)

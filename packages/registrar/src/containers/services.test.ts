@@ -3,7 +3,7 @@ import { formatAddress } from "@patina/endpoints";
 import { expect, test } from "vitest";
 import type { Container, ContainerSettings } from "./container.js";
 import { servicesOf } from "./services.js";
-import { isEnding } from "./stop-signal.js";
+import { signalMeansStopping } from "./stop-signal.js";
 
 const USUAL: ContainerSettings = { host: "w.example", isInternal: false, network: undefined, composeNames: undefined };
 const APP = { "patina.app": "web" };
@@ -139,7 +139,7 @@ test.each([
   ["SIGQUIT", "9", true],
 ])("with the stop signal %s, signal %s ends it: %s", (StopSignal, signal, isEnd) => {
   const it = container({}, [], { Config: StopSignal === undefined ? {} : { StopSignal } });
-  expect([isEnding(it, signal, 0), isEnding(it, signal, 121_000)]).toEqual([isEnd, false]);
+  expect([signalMeansStopping(it, signal, 0), signalMeansStopping(it, signal, 121_000)]).toEqual([isEnd, false]);
 });
 
 test("a label gives a weight, and a bad one is reported and leaves no container out", () => {

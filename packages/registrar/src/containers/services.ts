@@ -7,7 +7,7 @@ import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
 import type { DiscoveredService, Listing } from "../listing.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
-import { isOn, type Labels, labelsOf, ownCheck, registratorChecks, withPrefix } from "./labels.js";
+import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
 import { reachableAddressOf } from "./addresses.js";
 import { sharedNameWarnings } from "./compose-names.js";
 import { type ContainerContext, type NamedService, nameServices } from "./service-names.js";
@@ -59,7 +59,7 @@ function buildService(
   // Only a container's first service gets its labels for Traefik, which refuses a router that two services define.
   if (isFirst) tags.push(...traefikTags(context));
   const meta = metaFromLabels(labels);
-  const check = place && isMain ? ownCheck(labels["patina.check"]) : undefined;
+  const check = place && isMain ? parseCheckLabel(labels["patina.check"]) : undefined;
   const weight = labels["patina.weight"];
   const { service, unfollowed: ignored } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");
   for (const text of ignored) say(`has a setting without effect: ${text}`);

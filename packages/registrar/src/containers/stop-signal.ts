@@ -13,7 +13,7 @@ const DRAIN_MAX_MS = 120_000;
 const REALTIME: Readonly<Record<string, number>> = { RTMIN: 34, RTMAX: 64 };
 
 /** Whether a signal that the container received `agoMs` ago means that it is shutting down now. */
-export function isEnding({ Config }: Container, signal: string, agoMs: number): boolean {
+export function signalMeansStopping({ Config }: Container, signal: string, agoMs: number): boolean {
   if (agoMs > Math.max(DRAIN_MAX_MS, (Config.StopTimeout ?? 0) * 1000)) return false;
   return [numberOf(String(Config.StopSignal || "TERM")), constants.signals.SIGKILL].includes(numberOf(signal) ?? -1);
 }

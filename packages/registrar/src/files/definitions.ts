@@ -7,7 +7,7 @@ import { messageOf, quoted } from "@patina/base";
 import {
   type Dialect,
   isRecord,
-  plainKey,
+  normalizeFieldName,
   readSeparateCheck,
   readService,
   type SeparateCheck,
@@ -56,7 +56,7 @@ export function definitionsIn(document: unknown, format: Format): Definitions | 
 
 /** Returns the document's keys that match one of `keys`, regardless of case and underscores, as in Consul. */
 function presentKeys(document: object, keys: readonly string[]): string[] {
-  return Object.keys(document).filter((name) => keys.includes(plainKey(name)));
+  return Object.keys(document).filter((name) => keys.includes(normalizeFieldName(name)));
 }
 
 function servicesOf(documents: readonly unknown[], dialect: Dialect): Definitions {
@@ -92,7 +92,7 @@ function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> 
  * Combines the definitions of all files, which are keyed by path. `takesReports` says whether the Consul API is served,
  * which TTL checks need for their updates.
  */
-export function joined(files: ReadonlyMap<string, Definitions>, takesReports: boolean): Definitions {
+export function mergeDefinitions(files: ReadonlyMap<string, Definitions>, takesReports: boolean): Definitions {
   const services = new Map<string, Service>();
   const checks = new Map<string, SeparateCheck>();
   const problems: string[] = [];

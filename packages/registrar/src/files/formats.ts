@@ -3,7 +3,7 @@
  * messages never quote a value, because the file may contain tokens.
  */
 import { quoted } from "@patina/base";
-import { isRecord, plainKey } from "@patina/consul-protocol";
+import { isRecord, normalizeFieldName } from "@patina/consul-protocol";
 import { jsonMistake, RpcWorker } from "@patina/system";
 import { parse as parseToml, TomlError } from "smol-toml";
 
@@ -64,7 +64,8 @@ function withoutBlocks(value: unknown, problems: string[]): unknown {
   if (Array.isArray(value)) return value.map((it) => withoutBlocks(it, problems));
   if (!isRecord(value)) return value;
   const fields = Object.entries(value).map(([name, field]) => {
-    const isBlock = Array.isArray(field) && field.length > 0 && field.every(isRecord) && !LISTS.has(plainKey(name));
+    const isBlock =
+      Array.isArray(field) && field.length > 0 && field.every(isRecord) && !LISTS.has(normalizeFieldName(name));
     return [name, withoutBlocks(isBlock ? merged(name, field, problems) : field, problems)];
   });
   return Object.fromEntries(fields);

@@ -11,7 +11,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import type { Listing, Source } from "../listing.js";
 import type { StateLocation } from "../state-file.js";
-import { joined } from "./definitions.js";
+import { mergeDefinitions } from "./definitions.js";
 import { hclThread } from "./formats.js";
 import { LastValidDefinitions, UNKNOWN_CONTENT } from "./last-valid-definitions.js";
 import { type FileResult, NOTHING, readServiceFile } from "./read-service-file.js";
@@ -80,7 +80,7 @@ export class ServiceFiles implements Source {
 
     const contents = this.#lastValid.update(readings);
     const byPath = new Map([...contents].map(([name, file]) => [join(this.#dir, name), file ?? NOTHING]));
-    const { services, checks, problems } = joined(byPath, this.#takesReports);
+    const { services, checks, problems } = mergeDefinitions(byPath, this.#takesReports);
     const readProblems = [...readings.values()].flatMap(({ problem }) => problem ?? []);
     const saveProblems = this.#lastValid.save();
     // The registrar deletes the row of an unlisted service, unless `mayHave` returns true. If a file has been invalid

@@ -5,7 +5,7 @@
 import { AppError } from "@patina/base";
 import { z } from "zod";
 import { listedService } from "./agent-state.js";
-import { type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } from "./consul-api.js";
+import { type ConsulApi, isUsableInUrlPath, HEALTH_STATUSES, healthPathForName, TOKEN_HINT } from "./consul-api.js";
 
 /**
  * How often a service may turn out to exist although the list lacks it. A crash loop can cause that by chance, but
@@ -68,26 +68,26 @@ export class AbsenceChecks {
    */
   #isAbsent(id: string, name: string): Promise<boolean> {
     // Some ids cannot be written in a request path. In that case, ask for all instances of the service's name.
-    return fitsPath(id) ? this.#isAbsentById(id) : this.#isAbsentByName(id, name);
+    return isUsableInUrlPath(id) ? this.#isAbsentById(id) : this.#isAbsentByName(id, name);
   }
 
   async #isAbsentById(id: string): Promise<boolean> {
     const reply = await this.#api.ask(`/v1/agent/service/${encodeURIComponent(id)}`);
     if (reply.status === 403) throw tokenRefused(id);
     if (reply.status === 404 && UNKNOWN_ID_WORDING.test(reply.body)) return true;
-    this.#api.documentIn(reply, listedService); // This throws unless the response describes a service.
+    this.#api.parseReplyOrThrow(reply, listedService); // This throws unless the response describes a service.
     return false;
   }
 
   async #isAbsentByName(id: string, name: string): Promise<boolean> {
-    if (!fitsPath(name))
+    if (!isUsableInUrlPath(name))
       throw new Error(
         `Consul cannot confirm that the service ${id} is gone: delete its row, and restart the registrar`,
       );
-    const reply = await this.#api.ask(healthOfName(name));
+    const reply = await this.#api.ask(healthPathForName(name));
     if (reply.status === 403) throw tokenRefused(id);
     if (reply.status === 404 && UNKNOWN_NAME_WORDING.test(reply.body)) return true;
-    const instancesOfName = this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES);
+    const instancesOfName = this.#api.parseReplyOrThrow(reply, instancesShape, HEALTH_STATUSES);
     return instancesOfName.every((it) => it.Service.ID !== id);
   }
 }

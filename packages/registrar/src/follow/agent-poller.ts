@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { listedCheck, listedService } from "./agent-state.js";
 import type { ConsulAccess } from "./blind-spots.js";
-import { type ConsulApi, fitsPath, HEALTH_STATUSES } from "./consul-api.js";
+import { type ConsulApi, isUsableInUrlPath, HEALTH_STATUSES } from "./consul-api.js";
 import type { ConsulSnapshot } from "./reloading.js";
 
 const servicesShape = z.record(z.string(), listedService);
@@ -23,15 +23,15 @@ export class AgentPoller {
   async poll(): Promise<ConsulSnapshot> {
     const api = this.#api;
     const listed = await api.ask("/v1/agent/services");
-    const services = new Map(Object.entries(api.documentIn(listed, servicesShape)));
+    const services = new Map(Object.entries(api.parseReplyOrThrow(listed, servicesShape)));
     const checks = Object.values(await api.read("/v1/agent/checks", checksShape));
     // If the token may not read the node, that list silently omits the node's checks and maintenance mode. The health
     // of any one service includes them, so fetch them from there.
     for (const id of services.keys()) {
-      if (!fitsPath(id)) continue; // An id such as `http://a` cannot be written in a request path.
+      if (!isUsableInUrlPath(id)) continue; // An id such as `http://a` cannot be written in a request path.
       const reply = await api.ask(`/v1/agent/health/service/id/${encodeURIComponent(id)}`);
       if (reply.status === 404) continue; // The service has just been deregistered.
-      const healthChecks = api.documentIn(reply, healthShape, HEALTH_STATUSES).Checks ?? [];
+      const healthChecks = api.parseReplyOrThrow(reply, healthShape, HEALTH_STATUSES).Checks ?? [];
       checks.push(
         ...healthChecks.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)),
       );

@@ -1,6 +1,14 @@
 /** What becomes of a followed Consul's lists. A real Consul is in `ops/e2e`. */
 import { expect, test } from "vitest";
-import { agreed, type Entries, entriesOf, isAlike, listedCheck, listedService, listingOf } from "./agent-state.js";
+import {
+  updateWherePollsAgree,
+  type Entries,
+  entriesOf,
+  equalsIgnoringOutputText,
+  listedCheck,
+  listedService,
+  listingOf,
+} from "./agent-state.js";
 import { ConsulApi } from "./consul-api.js";
 
 const look = (services: readonly object[], ...checks: readonly object[]): Entries =>
@@ -12,20 +20,20 @@ const [GONE, PASSING, FAILING] = [look([]), look([{}]), look([{}], { Output: "1"
 
 test("a reload that takes a service or its check away for one look changes nothing", () => {
   for (const moment of [GONE, PASSING]) {
-    expect(agreed(FAILING, moment, FAILING)).toEqual(FAILING);
-    expect(agreed(FAILING, FAILING, moment)).toEqual(FAILING);
-    expect(agreed(FAILING, moment, moment)).toEqual(moment);
+    expect(updateWherePollsAgree(FAILING, moment, FAILING)).toEqual(FAILING);
+    expect(updateWherePollsAgree(FAILING, FAILING, moment)).toEqual(FAILING);
+    expect(updateWherePollsAgree(FAILING, moment, moment)).toEqual(moment);
   }
-  expect(agreed(GONE, PASSING, FAILING)).toEqual(GONE);
+  expect(updateWherePollsAgree(GONE, PASSING, FAILING)).toEqual(GONE);
 });
 
 test("a service that keeps changing holds up no other", () => {
   const withPort = (Port: number): Entries => look([{ Port }, { ID: "b" }]);
-  expect([...agreed(GONE, withPort(1), withPort(2)).keys()]).toEqual(["b"]);
+  expect([...updateWherePollsAgree(GONE, withPort(1), withPort(2)).keys()]).toEqual(["b"]);
 });
 
 test("a new output is no change, so an idle host writes nothing", () => {
-  expect(isAlike(FAILING.get("a"), look([{}], { Output: "2" }).get("a"))).toBe(true);
+  expect(equalsIgnoringOutputText(FAILING.get("a"), look([{}], { Output: "2" }).get("a"))).toBe(true);
   expect(look([{}], { Status: "passing", Output: "1" })).toEqual(PASSING);
 });
 

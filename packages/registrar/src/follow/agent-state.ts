@@ -55,7 +55,7 @@ const MAINTENANCE = /^_(node|service)_maintenance/;
  * Whether a service should be mirrored. Connect's proxies and gateways are useless without the mesh, and so is Consul's
  * entry for its own servers.
  */
-export function isPlain({ Kind, Service }: ListedService): boolean {
+export function shouldMirror({ Kind, Service }: ListedService): boolean {
   return Kind === "" && Service !== "consul";
 }
 
@@ -65,7 +65,7 @@ export function entriesOf(services: readonly ListedService[], checks: readonly L
   for (const check of checks.toSorted((a, b) => (a.CheckID < b.CheckID ? -1 : 1)))
     byService.set(check.ServiceID, [...(byService.get(check.ServiceID) ?? []), check]);
   const checksOf = (id: string): ListedCheck[] => [id, ""].flatMap((it) => byService.get(it) ?? []);
-  return new Map(services.filter(isPlain).map((it) => [it.ID, entryOf(it, checksOf(it.ID))]));
+  return new Map(services.filter(shouldMirror).map((it) => [it.ID, entryOf(it, checksOf(it.ID))]));
 }
 
 function entryOf(listed: ListedService, checks: readonly ListedCheck[]): Entry {
@@ -99,7 +99,7 @@ function withoutSecrets(output: string): string {
 }
 
 /** Whether two entries are equal apart from the text of their checks' outputs, which may differ on every probe. */
-export function isAlike(a: Entry | undefined, b: Entry | undefined): boolean {
+export function equalsIgnoringOutputText(a: Entry | undefined, b: Entry | undefined): boolean {
   const outline = (it: Entry | undefined): unknown => {
     const results = it?.service?.results?.map(({ name, status, output }) => [name, status, output === ""]);
     return it && { ...it, service: { ...it.service, results } };
@@ -112,11 +112,11 @@ export function isAlike(a: Entry | undefined, b: Entry | undefined): boolean {
  * requests, and a reload briefly removes both. A single poll may therefore miss a service, or show a failing service
  * without its check.
  */
-export function agreed(known: Entries, first: Entries, second: Entries): Entries {
+export function updateWherePollsAgree(known: Entries, first: Entries, second: Entries): Entries {
   const ids = new Set([...known.keys(), ...second.keys()]);
   return new Map(
     [...ids].flatMap((id) => {
-      const entry = (isAlike(first.get(id), second.get(id)) ? second : known).get(id);
+      const entry = (equalsIgnoringOutputText(first.get(id), second.get(id)) ? second : known).get(id);
       return entry === undefined ? [] : [[id, entry] as const];
     }),
   );

@@ -7,19 +7,25 @@
  * 2. A service that is still missing is dropped only if Consul, asked directly, says that it is gone.
  * 3. Any change must appear in two consecutive polls.
  *
- * A restarted process has confirmed nothing yet, although its rows still exist. `resolveRows` therefore repeats
+ * A restarted process has confirmed nothing yet, although its rows still exist. `pollUntilRowsConfirmed` therefore repeats
  * `update` until every row is accounted for. Calls of these methods must not overlap.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AbsenceChecks } from "./absence-checks.js";
 import type { AgentPoller } from "./agent-poller.js";
-import { agreed, type Entries, entriesOf, isAlike, isPlain } from "./agent-state.js";
+import {
+  updateWherePollsAgree,
+  type Entries,
+  entriesOf,
+  equalsIgnoringOutputText,
+  shouldMirror,
+} from "./agent-state.js";
 import type { ConsulApi } from "./consul-api.js";
 import { SteadyView } from "./reloading.js";
 
 /** The interval between polls while a change is waiting to be confirmed. */
 export const CONFIRM_AFTER_MS = 150;
-/** The most polls that `resolveRows` makes before it throws. */
+/** The most polls that `pollUntilRowsConfirmed` makes before it throws. */
 const POLLS_MAX = 200;
 
 /** The names of the services that have a row in Patina, by service id. */
@@ -55,12 +61,12 @@ export class ConfirmedServices {
     // Filter 1: start a grace period for each service or check that this poll lacks.
     view.observe(snapshot);
 
-    // Filter 2: ask Consul about each service that is still missing after its grace period (`lost`).
+    // Filter 2: ask Consul about each service that is still missing after its grace period (`lostServiceIds`).
     const goneIds: string[] = [];
-    for (const id of view.lost) {
+    for (const id of view.lostServiceIds) {
       const name = this.entries.get(id)?.service?.app ?? this.#namesInRows.get(id);
       if (await this.#absences.isGone(id, name)) goneIds.push(id);
-      else view.keep(id); // The service still exists, so it gets a new grace period.
+      else view.resetGracePeriod(id); // The service still exists, so it gets a new grace period.
     }
     view.forget(goneIds);
 
@@ -73,14 +79,14 @@ export class ConfirmedServices {
     const view = this.#viewWithoutReloads;
     const { services, checks } = view.snapshot();
     const polledEntries = entriesOf(services, checks);
-    const agreedEntries = agreed(this.entries, this.#lastPollEntries ?? new Map(), polledEntries);
+    const agreedEntries = updateWherePollsAgree(this.entries, this.#lastPollEntries ?? new Map(), polledEntries);
     if (!areAlike(agreedEntries, this.entries)) this.entries = agreedEntries;
     this.#lastPollEntries = polledEntries;
     this.isSettled = !view.hasPendingChanges && areAlike(agreedEntries, polledEntries);
   }
 
   /** Polls until each row's service is confirmed as present or gone. Call this before copying `entries` to the rows. */
-  async resolveRows(rows: Names): Promise<void> {
+  async pollUntilRowsConfirmed(rows: Names): Promise<void> {
     this.#namesInRows = rows;
     this.#absences.forgetDeletedRows(rows);
     for (let polls = 0; ; polls++) {
@@ -98,12 +104,12 @@ export class ConfirmedServices {
   #unresolvedIds(rows: Names): string[] {
     // Some services, such as proxies, are never copied to rows. They never enter `entries`, so do not wait for them.
     const { services } = this.#viewWithoutReloads.snapshot();
-    const unmirroredIds = new Set(services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
+    const unmirroredIds = new Set(services.flatMap((it) => (shouldMirror(it) ? [] : it.ID)));
     const isConfirmed = (id: string): boolean => this.entries.has(id) || this.#absences.wasConfirmedGone(id);
     return [...rows.keys()].filter((id) => !isConfirmed(id) && !unmirroredIds.has(id));
   }
 }
 
 function areAlike(a: Entries, b: Entries): boolean {
-  return a.size === b.size && [...a].every(([id, entry]) => isAlike(entry, b.get(id)));
+  return a.size === b.size && [...a].every(([id, entry]) => equalsIgnoringOutputText(entry, b.get(id)));
 }

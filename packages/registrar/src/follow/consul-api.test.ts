@@ -11,7 +11,7 @@ import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { ConsulApi, fitsPath } from "./consul-api.js";
+import { ConsulApi, isUsableInUrlPath } from "./consul-api.js";
 
 function newDir(): string {
   const dir = mkdtempSync(join(tmpdir(), "consul-api-"));
@@ -74,11 +74,11 @@ test.each([
   ["0,", "values"],
 ])("an answer with millions of %s is refused before it is parsed", (piece, limit) => {
   const reply = { status: 200, body: `[${piece.repeat(3e6)}`, isFiltered: false, remoteIp: undefined };
-  expect(() => new ConsulApi({}).documentIn(reply, z.unknown())).toThrow(limit);
+  expect(() => new ConsulApi({}).parseReplyOrThrow(reply, z.unknown())).toThrow(limit);
 });
 
 test("no path names an id that Consul would tidy or refuse", () => {
   expect(
-    ["a/b", "a/", "a..b", ".a", "http://a", "/a", ".", "a/..", "a/./b", "a\nb", "ä b"].filter(fitsPath).join(),
+    ["a/b", "a/", "a..b", ".a", "http://a", "/a", ".", "a/..", "a/./b", "a\nb", "ä b"].filter(isUsableInUrlPath).join(),
   ).toBe("a/b,a/,a..b,.a,ä b");
 });

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { request as requestSecurely } from "node:https";
 import type { Socket } from "node:net";
-import { assertShallow } from "@patina/api/client";
+import { assertJsonWithinLimits } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { interfaceAddresses, isLoopback } from "@patina/system";
 import { z } from "zod";
@@ -33,7 +33,7 @@ export const HEALTH_STATUSES = [200, 429, 503];
  * Whether a name can be used in a request path. Consul normalises paths, even encoded ones, and rejects unprintable
  * characters, so ids such as `http://a` or `..` cannot.
  */
-export function fitsPath(name: string): boolean {
+export function isUsableInUrlPath(name: string): boolean {
   // The pattern matches an empty, `.` or `..` segment, and any control or separator character other than a space.
   return !/(^|\/)(\/|\.\.?(\/|$))|(?! )[\p{C}\p{Z}]/u.test(name);
 }
@@ -42,7 +42,7 @@ export function fitsPath(name: string): boolean {
  * Returns the path for a service's health. If the token may not read the service, this route returns 403, whereas lists
  * just omit it.
  */
-export function healthOfName(name: string): string {
+export function healthPathForName(name: string): string {
   return `/v1/agent/health/service/name/${encodeURIComponent(name)}`;
 }
 
@@ -65,12 +65,12 @@ export class ConsulApi {
 
   /** Throws `consul-unreachable`, `consul-refused` and `config-invalid`. */
   async read<T>(path: string, shape: z.ZodType<T>): Promise<T> {
-    return this.documentIn(await this.ask(path), shape);
+    return this.parseReplyOrThrow(await this.ask(path), shape);
   }
 
   /** Whether the token may read this service. Throws like `ask`. */
   async mayRead(service: string): Promise<boolean> {
-    return (await this.ask(healthOfName(service))).status !== 403;
+    return (await this.ask(healthPathForName(service))).status !== 403;
   }
 
   /**
@@ -102,18 +102,18 @@ export class ConsulApi {
   }
 
   /** Parses and validates a response's JSON. `statuses` lists the acceptable HTTP statuses. Throws like `read`. */
-  documentIn<T>({ status, body }: Reply, shape: z.ZodType<T>, statuses: readonly number[] = [200]): T {
+  parseReplyOrThrow<T>({ status, body }: Reply, shape: z.ZodType<T>, statuses: readonly number[] = [200]): T {
     const statusAndBody = `status ${status}: ${body.trim().slice(0, REASON_CHARS_MAX)}`;
     if (status === 401 || status === 403)
       throw new AppError("consul-refused", `Consul refuses the token: ${statusAndBody}`, { hint: TOKEN_HINT });
     if (!statuses.includes(status)) throw this.#unreachable(statusAndBody);
     try {
-      assertShallow(body, undefined, ANSWER_VALUES_MAX);
+      assertJsonWithinLimits(body, undefined, ANSWER_VALUES_MAX);
       const document: unknown = JSON.parse(body);
       // Unlike `parse`, `validate` does not collect an error for each wrong value.
       if (z.validate(shape, document)) return shape.parse(document);
     } catch (thrown) {
-      // `assertShallow` throws an `AppError` for a response that is too big to parse. Invalid JSON falls through.
+      // `assertJsonWithinLimits` throws an `AppError` for a response that is too big to parse. Invalid JSON falls through.
       if (thrown instanceof AppError) throw this.#unreachable(thrown.message);
     }
     throw this.#unreachable("its answer is not Consul's");

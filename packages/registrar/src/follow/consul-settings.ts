@@ -7,7 +7,7 @@ import { readdirSync, statSync } from "node:fs";
 import { Agent } from "node:https";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { hostCertificates, readTextFile } from "@patina/system";
+import { hostCaCertificates, readTextFile } from "@patina/system";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -74,7 +74,7 @@ export class ConsulSettings {
     this.#httpsPool?.agent.destroy();
     const agent = new Agent({
       ...files,
-      ca: ca ?? hostCertificates(),
+      ca: ca ?? hostCaCertificates(),
       allowPartialTrustChain: true, // Go trusts every certificate in the file, even without its root.
       ...(servername && { servername }),
       rejectUnauthorized: !/^(0|f|false)$/i.test(verify),

@@ -49,7 +49,7 @@ export class FollowedConsul implements Source {
         if (this.#failure !== undefined) throw this.#failure;
         // Poll until each row's service is confirmed as present or gone. A restarted registrar has confirmed nothing
         // yet, so without these polls it would get an empty list, and delete every row.
-        await this.#confirmed.resolveRows(rows);
+        await this.#confirmed.pollUntilRowsConfirmed(rows);
         return this.#confirmed.entries;
       });
       // Consul filters out the services that the ACL token may not read. Older versions do so silently, so also test

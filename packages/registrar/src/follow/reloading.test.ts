@@ -18,7 +18,7 @@ function play(looks: readonly ConsulSnapshot[]): Map<string, boolean>[] {
   const view = new SteadyView();
   return looks.map((look) => {
     view.observe(look);
-    view.forget(view.lost);
+    view.forget(view.lostServiceIds);
     const { services, checks } = view.snapshot();
     return new Map([...entriesOf(services, checks)].map(([id, it]) => [id, it.service?.results?.length !== 0]));
   });

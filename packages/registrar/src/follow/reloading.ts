@@ -32,8 +32,8 @@ export class SteadyView {
     return this.#waits.hasAny;
   }
 
-  /** The ids of the lost services. The caller asks Consul whether each still exists, and calls `keep` or `forget`. */
-  get lost(): string[] {
+  /** The ids of the lost services. The caller asks Consul whether each still exists, and calls `resetGracePeriod` or `forget`. */
+  get lostServiceIds(): string[] {
     return [...this.#services.keys()].filter((id) => this.#waits.isLost(serviceItem(id)));
   }
 
@@ -78,7 +78,7 @@ export class SteadyView {
    * Cancels the waits of a lost service and its checks, after Consul has confirmed that the service exists. If the next
    * poll still lacks these items, a new wait starts.
    */
-  keep(id: string): void {
+  resetGracePeriod(id: string): void {
     this.#waits.cancel(serviceItem(id));
     for (const { CheckID, ServiceID } of this.#checks.values())
       if (ServiceID === id) this.#waits.cancel(checkItem(CheckID));

@@ -19,7 +19,7 @@ import { forgetState, StateFile, type StateLocation } from "../state-file.js";
  * Records this run's mode, and deletes the other mode's saved state. `follows` is true for `--from-consul`, and false
  * for `--consul`. Throws `not-drained` if a switch would remove services that get traffic.
  */
-export async function chooseConsulSource(client: PatinaClient, place: StateLocation, follows: boolean): Promise<void> {
+export async function switchConsulMode(client: PatinaClient, place: StateLocation, follows: boolean): Promise<void> {
   // This file exists if the last run used `--from-consul`.
   const marker = new StateFile<true>(place, "follows");
   const wasMirroring = marker.read() === true;

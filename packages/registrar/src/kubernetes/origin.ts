@@ -43,7 +43,7 @@ function fingerprintOf(certificate: string | Buffer): string {
  * Throws if rows under this cluster name came from another cluster. It checks all namespaces, because a heartbeat for
  * the whole cluster covers all of them. `columns` are those of `machines`, the table with the pods' rows.
  */
-export async function refuseForeignRows(
+export async function assertNoOtherClusterRows(
   client: PatinaClient,
   cluster: string,
   { signer, trusted }: ClusterIdentity,

@@ -125,11 +125,11 @@ export class FreshnessMonitor {
     const { delivery } = this.#agent;
     const currentAtMs = this.#members.watermarks.get(node)?.currentAtMs;
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
-    // In a large cluster (`isRelayed`), this agent asks only the members that it stays connected to. A member that it
+    // In a large cluster (`isLargeCluster`), this agent asks only the members that it stays connected to. A member that it
     // never asks counts as caught up, unless several peers report that the member's writes lag too far.
-    const isNeverAsked = delivery.isRelayed && !delivery.keepsStreamTo(node);
+    const isNeverAsked = delivery.isLargeCluster && !delivery.keepsStreamTo(node);
     const toleratedLagMs = this.#lastRoundMs - untilMs;
-    return isNeverAsked && !this.#responses.lagReports.exceeds(node, toleratedLagMs);
+    return isNeverAsked && !this.#responses.lagReports.confirmsLagAbove(node, toleratedLagMs);
   }
 
   /**

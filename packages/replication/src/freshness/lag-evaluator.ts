@@ -62,7 +62,7 @@ export class LagEvaluator {
   /** Returns how many members each late peer stands for. If 20 of 100 members are asked, that is 5 times the margin. */
   #membersPerLatePeer(): number {
     const { peers, delivery } = this.#agent;
-    const isLargeCluster = delivery.isRelayed;
+    const isLargeCluster = delivery.isLargeCluster;
     return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;
   }
 

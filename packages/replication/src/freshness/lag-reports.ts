@@ -21,12 +21,12 @@ export class LagReports {
   }
 
   /** Drops the reports of members for which `isHeard` is false, because those members could not withdraw them. */
-  keep(isHeard: (reporter: NodeId) => boolean): void {
+  retainReporters(isHeard: (reporter: NodeId) => boolean): void {
     for (const reporter of this.#byReporter.keys()) if (!isHeard(reporter)) this.#byReporter.delete(reporter);
   }
 
   /** Whether at least `REPORTERS_MIN` members have measured a lag above `lagMs` for the node. */
-  exceeds(node: NodeId, lagMs: number): boolean {
+  confirmsLagAbove(node: NodeId, lagMs: number): boolean {
     const reports = [...this.#byReporter.values()].filter((lagsMs) => (lagsMs.get(node) ?? -Infinity) > lagMs);
     return reports.length >= REPORTERS_MIN;
   }

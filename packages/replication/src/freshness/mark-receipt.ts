@@ -42,9 +42,9 @@ function recordReportedLags({ agent, members, lagReports }: MonitorState, respon
     if (isLate !== true) continue;
     const node = originNode(origin);
     lagsMs.set(node, ageMs);
-    // In a large cluster (`isRelayed`), this agent may be unable to ask the late member. To learn when the lag ends,
+    // In a large cluster (`isLargeCluster`), this agent may be unable to ask the late member. To learn when the lag ends,
     // ask the reporter again in the next round.
-    const reliesOnReport = agent.delivery.isRelayed && !members.askable.has(node);
+    const reliesOnReport = agent.delivery.isLargeCluster && !members.askable.has(node);
     if (reliesOnReport) members.askNextRound(reporter);
   }
   lagReports.note(reporter, lagsMs);
@@ -77,7 +77,7 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
 
     // The peer has the third member's version, so from now on this agent could fetch that version from the peer.
     const availableAtPeerSinceMs = isThirdMember ? nowMs : undefined;
-    watermark.announce({ origin, head, atMs }, availableAtPeerSinceMs); // Queues the mark.
+    watermark.queueAnnouncement({ origin, head, atMs }, availableAtPeerSinceMs); // Queues the mark.
     watermark.advance(database.held, nowMs); // Applies the queued marks whose versions are here.
   }
 }

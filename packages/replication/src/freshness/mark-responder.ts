@@ -55,8 +55,8 @@ export class MarkResponder {
     // Say whether this replica is itself behind (stale), or even unable to catch up (stuck).
     const isStale = freshness.staleSinceMs !== undefined;
     const ownHealth = { isStale, isStuck: freshness.isStuck, lapses: this.#lapses.own };
-    // In a large cluster (`isRelayed`), the peer does not ask every member, so forward the others' lease expiries.
-    const forwarded = delivery.isRelayed ? this.#lapses.toForward(to, now.monotonicMs) : [];
+    // In a large cluster (`isLargeCluster`), the peer does not ask every member, so forward the others' lease expiries.
+    const forwarded = delivery.isLargeCluster ? this.#lapses.toForward(to, now.monotonicMs) : [];
     const effects = streams.send(to, "control", encodeFrame({ kind: "mark", stamp, ...ownHealth, marks, heads }));
     if (forwarded.length === 0) return effects;
     return [...effects, ...streams.send(to, "control", encodeFrame({ kind: "lapses", stamp, lapses: forwarded }))];

@@ -62,7 +62,7 @@ export class MeasuredMembers {
     this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     this.#dropUnusedWatermarks(allMembers);
     // In a large cluster, a member may return without connecting to this agent. Other agents then measure its lag.
-    if (!delivery.isRelayed) return;
+    if (!delivery.isLargeCluster) return;
     for (const node of this.#lastProofOfAbsent.keys()) {
       if (!this.#isDown(node) && !this.askable.has(node)) this.#lastProofOfAbsent.delete(node);
     }

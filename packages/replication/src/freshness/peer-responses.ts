@@ -81,7 +81,7 @@ export class PeerResponses {
     const { late } = this.#evaluator.freshness;
     // Drop the lags that an unresponsive peer has reported, because that peer could never withdraw them.
     const isResponsive = (reporter: NodeId): boolean => directPeers.has(reporter) && !late.has(reporter);
-    this.lagReports.keep(isResponsive);
+    this.lagReports.retainReporters(isResponsive);
 
     // Drop the forwarded lapses that nobody has repeated recently. Keep the lapses of a member that is down, because
     // the member may only be restarting.

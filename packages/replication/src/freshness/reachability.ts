@@ -30,7 +30,7 @@ export function isRefusingConnections(agent: MeasuringAgent, node: NodeId, water
   const isAwaited = watermark.outstandingSinceMs !== undefined;
   if (!isAwaited) return false;
   const address = findMember(agent, node)?.address;
-  return address !== undefined && agent.streams.hasRefused(address);
+  return address !== undefined && agent.streams.foundNoListenerAt(address);
 }
 
 function findMember({ peers }: MeasuringAgent, node: NodeId): Member | undefined {

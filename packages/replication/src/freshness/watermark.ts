@@ -4,7 +4,7 @@
  * "announcement". The arrival of the announced version is the "proof" that lets the watermark advance. For example:
  *
  *   10.0 s   `noteAsked`   a request is sent, so a proof is outstanding
- *   10.1 s   `announce`    the member responds "version 42", but this replica has only 41
+ *   10.1 s   `queueAnnouncement`    the member responds "version 42", but this replica has only 41
  *   11.0 s   `advance`     version 42 has arrived: the watermark becomes 10.0 s, and nothing is outstanding
  */
 import type { HeldVersions, OriginId } from "@patina/base";
@@ -83,7 +83,7 @@ export class Watermark {
   }
 
   /** Queues an announcement until its version arrives. Pass `offeredMs` only if it came from a third member. */
-  announce(announced: Announcement, offeredMs: number | undefined): void {
+  queueAnnouncement(announced: Announcement, offeredMs: number | undefined): void {
     if (announced.atMs <= (this.currentAtMs ?? -Infinity)) return;
     // If the queue is full, replace its last entry. Losing an entry only delays the watermark. Keep the replaced
     // entry's `offeredMs`, so that `offeredSinceMs` still shows how long a version has been on offer.

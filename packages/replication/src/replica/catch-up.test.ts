@@ -21,23 +21,23 @@ function hold(database: ModelDatabase, head: number): void {
 test("a member has caught up once it holds what a peer held when first heard of", () => {
   const database = storeAt(5);
   const catchUp = new CatchUp(database);
-  expect(catchUp.onHoldings(OLD, () => upTo(10))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(OLD, () => upTo(10))).toBe(false);
   hold(database, 9);
-  expect(catchUp.onHoldings(OLD, () => upTo(20))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(OLD, () => upTo(20))).toBe(false);
   hold(database, 10);
-  expect(catchUp.onHoldings(OLD, () => upTo(30))).toBe(true);
-  expect(catchUp.onHoldings(OLD, () => upTo(40))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(OLD, () => upTo(30))).toBe(true);
+  expect(catchUp.checkGoalsOnReport(OLD, () => upTo(40))).toBe(false);
 });
 
 test("a peer that has just started, or is further behind, is not enough", () => {
   const database = storeAt(2);
   const catchUp = new CatchUp(database);
-  expect(catchUp.onHoldings(NEW, () => upTo(1))).toBe(false);
-  expect(catchUp.onHoldings(NEW, () => upTo(1))).toBe(false);
-  expect(catchUp.onHoldings(NEW, () => upTo(3))).toBe(false);
-  expect(catchUp.onHoldings(OLD, () => upTo(10))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(NEW, () => upTo(1))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(NEW, () => upTo(1))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(NEW, () => upTo(3))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(OLD, () => upTo(10))).toBe(false);
   hold(database, 5);
-  expect(catchUp.onHoldings(NEW, () => upTo(6))).toBe(false);
+  expect(catchUp.checkGoalsOnReport(NEW, () => upTo(6))).toBe(false);
   hold(database, 10);
-  expect(catchUp.onHoldings(NEW, () => upTo(11))).toBe(true);
+  expect(catchUp.checkGoalsOnReport(NEW, () => upTo(11))).toBe(true);
 });

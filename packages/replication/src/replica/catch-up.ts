@@ -24,7 +24,7 @@ export class CatchUp {
   }
 
   /** Handles a peer's report, and returns whether to announce now that this member has caught up. */
-  onHoldings(peer: NodeId, readReport: () => Holdings): boolean {
+  checkGoalsOnReport(peer: NodeId, readReport: () => Holdings): boolean {
     if (this.#isFinished) return false; // It has been announced already.
     const report = readReport();
     // Check the goals before adding this report as a goal, because this member has had no time to fetch its versions.

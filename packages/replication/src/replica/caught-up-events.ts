@@ -1,6 +1,6 @@
 /**
  * A starting agent is not ready until it has caught up with a peer. This class emits the `synced` event that says so.
- * Nothing is emitted while the agent is still copying missing data from a peer's snapshot (`planner.isCopying`).
+ * Nothing is emitted while the agent is still copying missing data from a peer's snapshot (`planner.isMergingMissingVersions`).
  */
 import type { Holdings, NodeId, Now } from "@patina/base";
 import { CatchUp } from "./catch-up.js";
@@ -24,14 +24,15 @@ export class CaughtUpEvents {
 
   /** Call it directly if the peer has exactly the same transactions as this member. */
   announce(peer: NodeId, now: Now): ReplicaEffect[] {
-    if (this.#planner.isCopying) return [];
+    if (this.#planner.isMergingMissingVersions) return [];
     this.#diskCheck.onSynced(peer, now);
     return [event({ kind: "synced", peer })];
   }
 
   /** Under constant writes, two members are never equal. It is then enough to have what the peers first reported. */
   onReport(peer: NodeId, readVersionVector: () => Holdings, now: Now): ReplicaEffect[] {
-    const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(peer, readVersionVector);
+    const hasCaughtUp =
+      !this.#planner.isMergingMissingVersions && this.#catchUp.checkGoalsOnReport(peer, readVersionVector);
     return hasCaughtUp ? this.announce(peer, now) : [];
   }
 }

@@ -45,7 +45,7 @@ export function commitRemote(
       ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),
       // Conflicts about which worker owns a row.
       ...conflicts.map(event),
-      ...spread.applied(changes),
+      ...spread.announceApplied(changes),
       ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),
     ];
   } catch (thrown) {

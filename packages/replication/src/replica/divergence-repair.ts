@@ -57,7 +57,7 @@ export class DivergenceRepair {
     if (this.#hasRecordedFork && haveRowsConverged) this.#database.lineage.setForks(new Map());
   }
 
-  nextPeer(now: Now): NodeId | undefined {
+  takeNextPeer(now: Now): NodeId | undefined {
     return this.#differingPeers.takeDue(now);
   }
 

@@ -25,7 +25,7 @@ export class EarlyChanges {
     this.#config = config.gossip;
   }
 
-  has(origin: OriginId): boolean {
+  isBlocked(origin: OriginId): boolean {
     return this.#blockedOrigins.has(origin);
   }
 
@@ -44,7 +44,7 @@ export class EarlyChanges {
   }
 
   /** Records the early change of each blocked origin, and schedules a check for when the first of them is due. */
-  waitFor(early: readonly Change[], now: Now): ReplicaEffect[] {
+  blockUntilDue(early: readonly Change[], now: Now): ReplicaEffect[] {
     this.#blockedOrigins = new Set(early.map(({ origin }) => origin));
     const { aheadMaxMs, aheadAlarmMs } = this.#config;
     const effects: ReplicaEffect[] = [];

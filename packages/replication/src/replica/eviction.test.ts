@@ -22,8 +22,8 @@ function region(count: number, self = 1) {
   /** A round in which `up` are heard, `silent` still look alive, and all others are in this state. */
   const round = (ms: number, up: number[], state: MemberState = "dead", silent: number[] = []): void => {
     const heardOf = new Map([...up.map((n) => [idOf(n), ms] as const), ...silent.map((n) => [idOf(n), -1] as const)]);
-    for (const row of eviction.due(
-      { heardOf, isGone: () => true, isMissed, stateOf: () => state, returned },
+    for (const row of eviction.collectDueWrites(
+      { heardOf, isConfirmedDown: () => true, isSuspectOrDisconnected: isMissed, stateOf: () => state, returned },
       { monotonicMs: ms, wallMs: ms },
     ))
       write(row, ms);
@@ -149,8 +149,14 @@ test("a majority that was heard before a partition does not let a stale member r
       [idOf(2), ms],
       [idOf(3), Math.min(ms, 1000)],
     ]);
-    const seen = { heardOf, isGone: () => state === "dead", isMissed: () => false, stateOf: () => state, isStale };
-    return eviction.due(seen, { monotonicMs: ms, wallMs: ms });
+    const seen = {
+      heardOf,
+      isConfirmedDown: () => state === "dead",
+      isSuspectOrDisconnected: () => false,
+      stateOf: () => state,
+      isStale,
+    };
+    return eviction.collectDueWrites(seen, { monotonicMs: ms, wallMs: ms });
   };
   expect([dueAt(0, "alive", false), dueAt(7000, "dead", true)]).toEqual([[], []]);
   expect(dueAt(7001, "dead", false)).toHaveLength(1);

@@ -23,9 +23,9 @@ export interface MembersSeen {
   /** The live members, each with the monotonic time at which it was last heard from. All other members are down. */
   readonly heardOf: ReadonlyMap<NodeId, number>;
   /** Whether a node that this member sees as down is out of the other members' reach too. */
-  readonly isGone: (node: NodeId) => boolean;
+  readonly isConfirmedDown: (node: NodeId) => boolean;
   /** Whether a live member is suspected, either by the failure detector or because its connections have closed. */
-  readonly isMissed: (node: NodeId) => boolean;
+  readonly isSuspectOrDisconnected: (node: NodeId) => boolean;
   readonly stateOf: (node: NodeId) => MemberState | undefined;
   /** Members that have run since their departure was recorded. They count in majorities again. */
   readonly returned?: readonly NodeId[];
@@ -33,7 +33,7 @@ export interface MembersSeen {
   readonly isStale?: boolean;
 }
 
-/** The facts that one call of `due` uses for every absent node. */
+/** The facts that one call of `collectDueWrites` uses for every absent node. */
 interface Round {
   readonly seen: MembersSeen;
   readonly now: Now;
@@ -48,7 +48,7 @@ export class Eviction {
   readonly #config: AgentConfig;
   /** Times how long each member has been absent, and how long it has been down. */
   readonly #absences: Absences;
-  /** When `due` was first called, on the monotonic clock. */
+  /** When `collectDueWrites` was first called, on the monotonic clock. */
   #begunMs: number | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
@@ -58,7 +58,7 @@ export class Eviction {
   }
 
   /** Returns the departures and evictions that this member should write now. It is called about once a second. */
-  due(seen: MembersSeen, now: Now): RowWrite[] {
+  collectDueWrites(seen: MembersSeen, now: Now): RowWrite[] {
     const rollCall = takeRollCall(this.#database, this.#config, seen);
     this.#absences.updateDown(rollCall.down, seen.heardOf.keys(), now);
     this.#absences.updateAbsent(rollCall.downOrSuspected, now);
@@ -78,7 +78,7 @@ export class Eviction {
     // Normally the responding member with the lowest id writes the record. But if that member has only just joined, it
     // may not know the absent node. In a small cluster, the others therefore get a turn too, a few seconds apart.
     if (!isOurTurn(rollCall, now.monotonicMs - absentSinceMs, this.#config)) return undefined;
-    const mayBeDownOnlyFromHere = !seen.heardOf.has(node) && !seen.isGone(node);
+    const mayBeDownOnlyFromHere = !seen.heardOf.has(node) && !seen.isConfirmedDown(node);
     if (mayBeDownOnlyFromHere) return undefined;
 
     const { members } = this.#database;
@@ -94,7 +94,7 @@ export class Eviction {
         currentRecord: members.departure(node)?.how,
         wasRecordedBefore: this.#absences.recorded.has(node),
         state: seen.stateOf(node),
-        isSuspected: () => seen.isMissed(node),
+        isSuspected: () => seen.isSuspectOrDisconnected(node),
         hadTimeToBeHeard: () => this.#hadTimeToBeHeard(node, round),
       },
       { hasMajority, isSmall: rollCall.isSmallCluster, mayBePartitioned: seen.isStale === true },
@@ -123,7 +123,7 @@ export class Eviction {
     return this.#absences.downForMs(node, now);
   }
 
-  /** Remembers which absences have a record, so that none is recorded twice. Call it after writing the `due` rows. */
+  /** Remembers which absences have a record, so that none is recorded twice. Call it after writing the `collectDueWrites` rows. */
   noteWritten(): void {
     for (const node of this.#absences.absentSince.keys())
       if (this.#database.members.departure(node) !== undefined) this.#absences.recorded.add(node);

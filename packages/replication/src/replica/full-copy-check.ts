@@ -12,7 +12,7 @@
 import { type Heads, withVersions, type Holdings, holdsUpTo, NO_HOLDING } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
 import type { DatabasePort } from "../ports.js";
-import { appliedIn } from "./held.js";
+import { appliedHoldings } from "./held.js";
 
 interface PeerState {
   /** The versions that the peer had, for each writer (origin). */
@@ -31,7 +31,7 @@ export class FullCopyCheck {
 
   constructor(database: DatabasePort) {
     this.#database = database;
-    this.#requiredVersions = appliedIn(database);
+    this.#requiredVersions = appliedHoldings(database);
   }
 
   /** Discards `#requiredVersions`, because versions with omitted rows have arrived, and the peer needs those too. */
@@ -41,14 +41,14 @@ export class FullCopyCheck {
 
   /** Sets `#requiredVersions` to this replica's current versions, if it was discarded. */
   beforeMerge(): void {
-    this.#requiredVersions ??= appliedIn(this.#database);
+    this.#requiredVersions ??= appliedHoldings(this.#database);
   }
 
   /** Whether the merged peer had every row that may be missing here. */
-  passes(peer: PeerState): boolean {
+  peerHadAllMissingRows(peer: PeerState): boolean {
     if (!this.#lackedNoRows(peer)) return false;
     // If `#requiredVersions` was discarded during the merge, require every version that is here now.
-    const ourVersions = this.#requiredVersions ?? appliedIn(this.#database);
+    const ourVersions = this.#requiredVersions ?? appliedHoldings(this.#database);
     return !hasVersionsBeyond(ourVersions, peer.holdings);
   }
 

@@ -5,9 +5,9 @@
  * A member that joins or returns is behind on the other writers too, so it would ask every peer for a full report. A
  * hundred full reports would block it for seconds. Instead:
  *
- * 1. `mayAsk` allows a request to peer A, and postpones peer B.
+ * 1. `beginRequestOrPostpone` allows a request to peer A, and postpones peer B.
  * 2. A sends its full report, and then the missing versions. `onAnswered` tells the caller to compare with A again.
- * 3. A's short report is now enough, so this member has caught up. `onMatched` tells the caller to compare with B.
+ * 3. A's short report is now enough, so this member has caught up. `endRequestAndTakePostponed` tells the caller to compare with B.
  */
 import type { NodeId, Now } from "@patina/base";
 
@@ -35,7 +35,7 @@ export class FullReportLimiter {
   }
 
   /** Step 1: a peer's short report was not enough. Returns whether to request the full report now. */
-  mayAsk(peer: NodeId, { monotonicMs }: Now): boolean {
+  beginRequestOrPostpone(peer: NodeId, { monotonicMs }: Now): boolean {
     const request = this.#asked;
     // Postpone this peer while a request to another peer is outstanding.
     if (request !== undefined && request.peer !== peer && request.untilMs > monotonicMs) {
@@ -54,20 +54,20 @@ export class FullReportLimiter {
   }
 
   /** Ends the request to this peer. It takes the place of step 2 if the full report shows nothing to fetch. */
-  onDone(peer: NodeId): void {
+  endRequest(peer: NodeId): void {
     if (this.#asked?.peer === peer) this.#asked = undefined;
   }
 
   /** Step 3: a peer's short report was enough. Returns the postponed peers, which should now be compared again. */
-  onMatched(peer: NodeId): NodeId[] {
-    this.onDone(peer);
+  endRequestAndTakePostponed(peer: NodeId): NodeId[] {
+    this.endRequest(peer);
     const others = [...this.#postponed].filter((it) => it !== peer);
     this.#postponed.clear();
     return others;
   }
 
   forgetPeer(peer: NodeId): void {
-    this.onDone(peer);
+    this.endRequest(peer);
     this.#postponed.delete(peer);
   }
 }

@@ -17,7 +17,7 @@ import {
 import type { DatabasePort } from "../ports.js";
 
 /** The held versions, except those in quarantine. */
-export function appliedIn(database: DatabasePort): Holdings {
+export function appliedHoldings(database: DatabasePort): Holdings {
   const holdings = new Map<OriginId, Holding>();
   for (const [origin, holding] of database.holdings()) {
     const quarantined = database.quarantinedIn(origin);

@@ -6,7 +6,7 @@
  *
  * 1. The check is running. Clients' writes are deferred.
  * 2. The check has passed (`mayWrite`). The deferred writes are committed in groups, and new writes queue behind them.
- * 3. No deferred write is left (`isPending` is false). Writes are committed at once.
+ * 3. No deferred write is left (`defersWrites` is false). Writes are committed at once.
  */
 import { asAppError, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -31,7 +31,7 @@ export class LocalWrites {
 
   /** Commits clients' writes, or defers them. */
   write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
-    if (!this.#diskCheck.isPending) return this.#commit(writes, now);
+    if (!this.#diskCheck.defersWrites) return this.#commit(writes, now);
     this.#diskCheck.defer(writes);
     return [];
   }
@@ -40,7 +40,7 @@ export class LocalWrites {
    * Commits a row of the agent's own, such as an entry of the member table. Until the disk check has passed, the row is
    * dropped rather than deferred, because the agent tries again if it still needs the row.
    */
-  writeOwn(row: RowWrite | undefined, now: Now): ReplicaEffect[] {
+  tryWriteSystemRow(row: RowWrite | undefined, now: Now): ReplicaEffect[] {
     if (row === undefined || !this.#diskCheck.mayWrite) return [];
     const commitEffects = this.#commit([{ ticket: NO_TICKET, write: { kind: "rows", rows: [row] } }], now);
     return commitEffects.filter(({ kind }) => kind !== "outcome");
@@ -50,17 +50,17 @@ export class LocalWrites {
    * Tries to finish the disk check and, if the check has passed, commits the next group of deferred writes. `members`
    * are the peers that must confirm that the disk is current.
    */
-  release(members: readonly NodeId[], now: Now): ReplicaEffect[] {
+  tryCommitDeferred(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     const hadPassedBefore = this.#diskCheck.mayWrite;
     return catchDatabaseErrors(() => {
-      const checkEffects = this.#diskCheck.decide(members, now);
+      const checkEffects = this.#diskCheck.allowWritesIfWaitOver(members, now);
       if (!this.#diskCheck.mayWrite) return checkEffects;
       // If the check has only just passed, the first write adds this node to the member table.
-      const enlistmentEffects = hadPassedBefore ? [] : this.writeOwn(this.#database.members.enlistment(), now);
-      // If more groups are waiting after this one, the `apply` timer has `release` called again.
+      const enlistmentEffects = hadPassedBefore ? [] : this.tryWriteSystemRow(this.#database.members.enlistment(), now);
+      // If more groups are waiting after this one, the `apply` timer has `tryCommitDeferred` called again.
       const writes = this.#diskCheck.takeDeferred();
       const commitEffects = writes === undefined ? [] : this.#commit(writes, now);
-      const wakeForNextGroup = this.#diskCheck.isPending
+      const wakeForNextGroup = this.#diskCheck.defersWrites
         ? [{ kind: "wake", afterMs: 0, timer: { kind: "apply" } } as const]
         : [];
       return [...checkEffects, ...enlistmentEffects, ...commitEffects, ...wakeForNextGroup];

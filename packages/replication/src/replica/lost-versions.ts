@@ -6,7 +6,7 @@
  * that wrote it. Version 12 counts as lost in either of two cases:
  *
  * - The member table no longer lists its origin.
- * - The node that wrote it cannot supply it (`checkWriter`).
+ * - The node that wrote it cannot supply it (`markLostIfWriterLacks`).
  */
 import {
   gaplessHead,
@@ -64,7 +64,7 @@ export class LostVersions {
    * The member table may never show this loss. Suppose that a short-lived clone of the peer enters its own origin in
    * the table, and only this replica receives the entry. The real peer never sees the entry, and so never corrects it.
    */
-  checkWriter(peer: NodeId, peerHoldings: HoldingLookup): void {
+  markLostIfWriterLacks(peer: NodeId, peerHoldings: HoldingLookup): void {
     if (this.#database.isComplete) return this.#unsupplied.clear();
     for (const [origin, version] of missingDependencies(this.#database)) {
       if (originNode(origin) !== peer) continue;

@@ -20,7 +20,7 @@ function incomplete(enlisted: number[], reachable = enlisted.filter((n) => n !==
     evicted: () => [idOf(8)],
   };
   const repair = new LostWriterRepair(database, config);
-  const next = (ms = LATER) => repair.nextPeer(reachable.map(idOf), at(ms));
+  const next = (ms = LATER) => repair.advanceAndPickPeer(reachable.map(idOf), at(ms));
   expect(next(0)).toBeUndefined();
   /** Merges a peer that holds `head` versions and depends on `needs`. Returns how the repair ended, if it did. */
   const merge = (n: number, head: number, needs: number, more: [string, number][] = []) => {
@@ -37,7 +37,7 @@ function incomplete(enlisted: number[], reachable = enlisted.filter((n) => n !==
 
 test("one complete member is preferred, and is enough", () => {
   const { repair, next, merge } = incomplete([1, 2, 3, 4]);
-  repair.noteComparable(idOf(4), true);
+  repair.setPeerComplete(idOf(4), true);
   expect([next(config.lostAfterMs), merge(4, 5, 5)]).toEqual([idOf(4), "one"]);
 });
 
@@ -56,7 +56,7 @@ test("members that are incomplete, or lack a version held here, are enough only 
 test("while an enlisted member is away, an incomplete peer is read once, and again when it has become complete", () => {
   const { repair, next, merge } = incomplete([1, 2, 3], [1]);
   expect([next(), merge(1, 5, 8), next()]).toEqual([idOf(1), undefined, undefined]);
-  repair.noteComparable(idOf(1), true);
+  repair.setPeerComplete(idOf(1), true);
   expect([next(), merge(1, 5, 5)]).toEqual([idOf(1), "one"]);
 });
 
@@ -74,7 +74,7 @@ test("without a complete member, later members wait their turn, and a silent pee
 
 test("nothing is lost while a peer offers it, or an enlisted writer still owes versions", () => {
   const { database, repair, next } = incomplete([1, 2]);
-  repair.noteOffer(upTo(6), at(LATER));
+  repair.postponeIfPeerCanSupply(upTo(6), at(LATER));
   expect([next(), next(2 * LATER)]).toEqual([undefined, idOf(1)]);
   database.apply([], [], new Map([[originOf(1), 1]]));
   expect(next(2 * LATER)).toBeUndefined();
@@ -83,20 +83,20 @@ test("nothing is lost while a peer offers it, or an enlisted writer still owes v
 
 test("versions of an enlisted writer are lost once its own node cannot supply them", () => {
   const { repair, next, merge } = incomplete([1, 2, 9]);
-  repair.noteComparable(idOf(1), true);
-  repair.noteWriter(idOf(1), upTo(5));
-  repair.noteWriter(idOf(9), upTo(8));
+  repair.setPeerComplete(idOf(1), true);
+  repair.markLostIfWriterLacks(idOf(1), upTo(5));
+  repair.markLostIfWriterLacks(idOf(9), upTo(8));
   expect([next(), next(2 * LATER)]).toEqual([undefined, undefined]);
-  repair.noteWriter(idOf(9), upTo(5));
+  repair.markLostIfWriterLacks(idOf(9), upTo(5));
   expect([next(0), next(), merge(1, 5, 5)]).toEqual([undefined, idOf(1), "one"]);
 });
 
 test("a writer is awaited again when it offers its versions, or when later ones are needed", () => {
   const { database, repair, next } = incomplete([2, 9]);
-  repair.noteWriter(idOf(9), upTo(5));
-  repair.noteWriter(idOf(9), upTo(6));
+  repair.markLostIfWriterLacks(idOf(9), upTo(5));
+  repair.markLostIfWriterLacks(idOf(9), upTo(6));
   expect([next(0), next()]).toEqual([undefined, undefined]);
-  repair.noteWriter(idOf(9), upTo(5));
+  repair.markLostIfWriterLacks(idOf(9), upTo(5));
   database.apply([], [], new Map([[LOST, 9]]));
   expect([next(0), next()]).toEqual([undefined, undefined]);
 });

@@ -6,7 +6,7 @@
  * and no peer can send that version, the row may still be in some peer's tables. This replica looks for it by merging
  * peers, which means copying all their rows. One complete peer can be enough. Failing that, it merges all members.
  *
- * The caller repeatedly calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
+ * The caller repeatedly calls `advanceAndPickPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
  */
 import {
   coversHeads,
@@ -61,7 +61,7 @@ export class LostWriterRepair {
    * Returns the peer to merge now, if any. As side effects, it starts a repair if versions are lost, and marks the
    * repair as finished once no member is left to merge.
    */
-  nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
+  advanceAndPickPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     // 1. Start, continue or cancel the repair, depending on which versions are lost now.
     const lost = this.#lostVersions.find();
     if (lost.size === 0) {
@@ -128,7 +128,7 @@ export class LostWriterRepair {
     }
     repair.merged.add(peer);
     // This one peer was enough if it was complete, and had every version that this replica had before the merge.
-    if (repair.fullCopyCheck.passes(peerStateAtStart)) repair.finishedWith = "one";
+    if (repair.fullCopyCheck.peerHadAllMissingRows(peerStateAtStart)) repair.finishedWith = "one";
   }
 
   #hasSkippedLostRows({ lost }: Repair, skippedVersions: Merged["skippedVersions"]): boolean {
@@ -157,7 +157,7 @@ export class LostWriterRepair {
   // Normal replication continues during a repair, and reports what it learns through the methods below.
 
   /** Records whether a peer is complete. */
-  noteComparable(peer: NodeId, isComplete: boolean): void {
+  setPeerComplete(peer: NodeId, isComplete: boolean): void {
     if (!isComplete) return void this.#completePeers.delete(peer);
     // A peer that has just become complete is worth merging again.
     if (!this.#completePeers.has(peer)) this.#repair?.merged.delete(peer);
@@ -165,15 +165,15 @@ export class LostWriterRepair {
   }
 
   /** Postpones the repair if a peer's report shows that it can still send some of the missing versions. */
-  noteOffer(peerHoldings: Holdings, now: Now): void {
+  postponeIfPeerCanSupply(peerHoldings: Holdings, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined || !this.#lostVersions.isAnyOffered(peerHoldings)) return;
     repair.notBeforeMs = Math.max(repair.notBeforeMs, now.monotonicMs + this.#config.lostAfterMs);
   }
 
   /** Counts missing versions as lost if this peer wrote them, but no longer has them itself. */
-  noteWriter(peer: NodeId, peerHoldings: HoldingLookup): void {
-    this.#lostVersions.checkWriter(peer, peerHoldings);
+  markLostIfWriterLacks(peer: NodeId, peerHoldings: HoldingLookup): void {
+    this.#lostVersions.markLostIfWriterLacks(peer, peerHoldings);
   }
 
   /**

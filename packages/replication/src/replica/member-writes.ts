@@ -31,8 +31,8 @@ export class MemberWrites {
   onRound(seen: MembersSeen, now: Now): ReplicaEffect[] {
     // After a restart, `mayWrite` is false while peers check that this host has not started from an old disk image.
     const effects = this.#diskCheck.mayWrite ? this.#recordOwnReturn(now) : [];
-    const recordsAboutOthers = this.#eviction.due(seen, now);
-    effects.push(...recordsAboutOthers.flatMap((row) => this.#writes.writeOwn(row, now)));
+    const recordsAboutOthers = this.#eviction.collectDueWrites(seen, now);
+    effects.push(...recordsAboutOthers.flatMap((row) => this.#writes.tryWriteSystemRow(row, now)));
     // Tell `Eviction` which absences now have a record, so that it does not return those records again.
     this.#eviction.noteWritten();
     return effects;
@@ -44,7 +44,7 @@ export class MemberWrites {
     const self = originNode(origin);
     return [
       // An evicted node takes a new writer id (origin), because agents of earlier releases never accept an evicted id.
-      ...(members.isSelfEvicted ? this.#diskCheck.renew("evicted", now) : []),
+      ...(members.isSelfEvicted ? this.#diskCheck.takeNewOrigin("evicted", now) : []),
       // Restore this node's row in the member table, if the row is missing or wrong.
       ...this.#ownRow.rewriteIfWrong(self, now),
       ...this.#withdrawDeparture(self, now),
@@ -55,6 +55,6 @@ export class MemberWrites {
   #withdrawDeparture(self: NodeId, now: Now): ReplicaEffect[] {
     const { members } = this.#database;
     if (members.departure(self) === undefined) return [];
-    return this.#writes.writeOwn(members.departing(self, undefined), now);
+    return this.#writes.tryWriteSystemRow(members.departing(self, undefined), now);
   }
 }

@@ -40,10 +40,10 @@ export class MergePlanner {
    * omit the writers of which both replicas hold the same versions.
    */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
-    this.#lostWriterRepair.noteWriter(peer, theirs); // A version is lost if even its writer lacks it.
+    this.#lostWriterRepair.markLostIfWriterLacks(peer, theirs); // A version is lost if even its writer lacks it.
     // Postpone the lost-writer repair if this peer can send the lost versions after all.
-    this.#lostWriterRepair.noteOffer(theirs, now);
-    this.#merge.noteOrigins(theirs.size); // A merge's timeout grows with the number of writers.
+    this.#lostWriterRepair.postponeIfPeerCanSupply(theirs, now);
+    this.#merge.noteWriterCount(theirs.size); // A merge's timeout grows with the number of writers.
     return this.#farBehind.needsSnapshot(theirs, now) ? this.#merge.begin(peer, "behind", now) : [];
   }
 
@@ -62,12 +62,12 @@ export class MergePlanner {
 
     // A lost-writer repair merges one peer after another. `nextPeer` marks the repair as done if no peer is left, so
     // check for the repair's end after that call.
-    const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
+    const repairPeer = this.#lostWriterRepair.advanceAndPickPeer(peers, now);
     const repairEndEffects = this.#endLostWriterRepairIfDone();
     if (repairEndEffects.length > 0) return repairEndEffects;
     if (repairPeer !== undefined) return this.#merge.begin(repairPeer, "lost-writer", now);
 
-    const differingPeer = this.#divergenceRepair.nextPeer(now);
+    const differingPeer = this.#divergenceRepair.takeNextPeer(now);
     return differingPeer === undefined ? [] : this.#merge.begin(differingPeer, "differing", now);
   }
 
@@ -98,26 +98,26 @@ export class MergePlanner {
   }
 
   /** Whether a running merge is bringing nearly all missing versions, so that none need be requested separately. */
-  get isCopying(): boolean {
+  get isMergingMissingVersions(): boolean {
     return this.#isMerging && this.#merge.reason !== "differing";
   }
 
   forgetPeer(peer: NodeId): void {
     this.#merge.forgetPeer(peer);
-    this.#lostWriterRepair.noteComparable(peer, false);
+    this.#lostWriterRepair.setPeerComplete(peer, false);
     this.#divergenceRepair.forgetPeer(peer);
   }
 
   // News for the `lost-writer` case.
 
   /** Records whether the peer is complete (`isComparable`), which makes it a good source for the repair. */
-  noteComparable(peer: NodeId, isComparable: boolean): void {
-    this.#lostWriterRepair.noteComparable(peer, isComparable);
+  setPeerComplete(peer: NodeId, isComparable: boolean): void {
+    this.#lostWriterRepair.setPeerComplete(peer, isComparable);
   }
 
   /** Handles a peer that holds exactly this replica's versions, and so cannot supply a missing version. */
   noteEqualHoldings(peer: NodeId): void {
-    this.#lostWriterRepair.noteWriter(peer, this.#database.held);
+    this.#lostWriterRepair.markLostIfWriterLacks(peer, this.#database.held);
   }
 
   /** Records that more versions have arrived with rows omitted, so the peers merged so far may not be enough. */
@@ -132,7 +132,7 @@ export class MergePlanner {
   }
 
   /** Handles a peer's request to be merged. */
-  onDiffers(peer: NodeId): void {
+  onAskedToMerge(peer: NodeId): void {
     this.#divergenceRepair.onAskedToMerge(peer);
   }
 

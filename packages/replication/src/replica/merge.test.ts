@@ -13,7 +13,7 @@ import { RequestResponder } from "./request-responder.js";
 
 const NOW = { monotonicMs: 0, wallMs: 1_900_000_000_000 };
 const keysOf = (database: ModelDatabase): string => [...database.rows.keys()].sort().join("");
-const forget = (database: ModelDatabase): void => database.deletions.noteStable(headsOf(database.holdings()), FAR, FAR);
+const forget = (database: ModelDatabase): void => database.deletions.startPurge(headsOf(database.holdings()), FAR, FAR);
 
 function forgotten(database: ModelDatabase, ...rows: RowWrite[]): Change {
   const change = made(database, ...rows);
@@ -48,7 +48,7 @@ function merge(
     const { frame } = effect;
     if (frame.kind === "piece-want") {
       onPiece?.(pieces++, merging);
-      effects.push(...answerer.piece(into.node, frame, NOW));
+      effects.push(...answerer.respondWithPiece(into.node, frame, NOW));
     } else if (frame.kind === "piece")
       effects.push(...merging.onPiece(from.node, frame, heard.take(from.node), NOW).effects);
     else if (frame.kind === "horizon" || frame.kind === "forgotten" || frame.kind === "settled")

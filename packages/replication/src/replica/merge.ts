@@ -172,7 +172,7 @@ export class Merge {
   // Timeouts and interruptions.
 
   /** Records how many writers a peer has reported, because the timeout grows with their number. */
-  noteOrigins(count: number): void {
+  noteWriterCount(count: number): void {
     this.#pieceRequests.noteWriterCount(count);
   }
 

@@ -9,7 +9,7 @@
 import type { Heads, OriginId, PurgeRecord, Ranges } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
 import type { MergeProgress } from "./merge-progress.js";
-import { isOutdated, type PurgeAnnouncement } from "./purge-announcements.js";
+import { hasMissedPurgedDeletions, type PurgeAnnouncement } from "./purge-announcements.js";
 
 /** Returns the peer's record of purged tombstones, if this replica has missed one of those deletions. */
 export function findMissedPurge(database: DatabasePort, progress: MergeProgress): PurgeRecord | undefined {
@@ -43,8 +43,8 @@ function readAnnouncement(announcement: PurgeAnnouncement, lastInSnapshot: Heads
 
 /** Whether this replica holds all versions up to `upTo`, or has itself purged that far. */
 function hasSeenDeletions(database: DatabasePort, upTo: Heads): boolean {
-  const purgedHere = database.deletions.forgotten();
-  return !isOutdated(database.held, purgedHere, upTo);
+  const purgedHere = database.deletions.latestPurgedVersions();
+  return !hasMissedPurgedDeletions(database.held, purgedHere, upTo);
 }
 
 function lastVersionsInSnapshot({ coveredVersions }: MergeProgress): Heads {

@@ -29,7 +29,7 @@ export class OwnMemberRow {
     const isConflict = !this.#isNewId() && !members.isNodeEvicted(self);
     if (isConflict && this.#wasLastWriteForConflict) return [];
 
-    const effects = this.#writes.writeOwn(correction, now);
+    const effects = this.#writes.tryWriteSystemRow(correction, now);
     const hasWriteSucceeded = members.enlistment() === undefined;
     if (hasWriteSucceeded) this.#wasLastWriteForConflict = isConflict;
     return effects;

@@ -11,7 +11,7 @@ import type { DatabasePort } from "../ports.js";
 import type { EarlyChanges } from "./early-changes.js";
 import { isApplied } from "./held.js";
 import type { MergeProgress } from "./merge-progress.js";
-import { isOutdated } from "./purge-announcements.js";
+import { hasMissedPurgedDeletions } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export class PieceWriter {
@@ -57,12 +57,16 @@ export class PieceWriter {
   #versionsThatMayUndoDeletions(progress: MergeProgress): Heads {
     const { deletions } = this.#database;
     const deletionsPurgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
-    const deletionsPurgedHere = deletions.forgotten(); // The latest of each origin: version 8 in the example.
+    const deletionsPurgedHere = deletions.latestPurgedVersions(); // The latest of each origin: version 8 in the example.
     // The peer has missed the deletion if it neither holds version 8 nor has purged that far itself.
-    const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, deletionsPurgedByPeer, deletionsPurgedHere);
+    const hasPeerMissedDeletions = hasMissedPurgedDeletions(
+      progress.senderHoldings,
+      deletionsPurgedByPeer,
+      deletionsPurgedHere,
+    );
     // The purge left no trace that version 3 was the one that wrote the row. So return every version that this replica
-    // held when it purged (`settled`).
-    return hasPeerMissedDeletions ? deletions.settled() : new Map();
+    // held when it purged (`versionsHeldAtPurge`).
+    return hasPeerMissedDeletions ? deletions.versionsHeldAtPurge() : new Map();
   }
 
   /**

@@ -22,7 +22,11 @@ export type PurgeAnnouncement = Pick<PurgeRecord, "heads"> & Partial<PurgeRecord
  * Whether a replica with these holdings lacks a version whose tombstones another replica has purged. Versions that the
  * replica has itself recorded as purged do not count as lacking.
  */
-export function isOutdated(holdings: HoldingLookup, purgedByReplica: Heads, purgedByOther: Heads): boolean {
+export function hasMissedPurgedDeletions(
+  holdings: HoldingLookup,
+  purgedByReplica: Heads,
+  purgedByOther: Heads,
+): boolean {
   for (const [origin, version] of purgedByOther) {
     const heldUpTo = gaplessHead(holdings.get(origin));
     const purgedUpTo = purgedByReplica.get(origin) ?? 0;
@@ -67,8 +71,8 @@ export class PurgeAnnouncements {
     const horizon = this.#horizons.get(peer);
     this.#announced.set(peer, horizon === undefined ? { heads: purgedByPeer } : { heads: purgedByPeer, horizon });
     const { held: versionsHere, deletions } = this.#database;
-    const purgedHere = deletions.forgotten();
-    if (isOutdated(versionsHere, purgedHere, purgedByPeer)) this.#outdatingPeers.add(peer);
+    const purgedHere = deletions.latestPurgedVersions();
+    if (hasMissedPurgedDeletions(versionsHere, purgedHere, purgedByPeer)) this.#outdatingPeers.add(peer);
   }
 
   #addSettledVersions(peer: NodeId, settled: Heads): void {
@@ -77,7 +81,7 @@ export class PurgeAnnouncements {
   }
 
   /** Whether the peer's current response omits deletions that are missing here. If so, its changes must be ignored. */
-  outdates(peer: NodeId): boolean {
+  revealsMissedDeletions(peer: NodeId): boolean {
     return this.#outdatingPeers.has(peer);
   }
 

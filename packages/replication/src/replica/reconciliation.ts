@@ -105,7 +105,7 @@ export class Reconciliation {
 
   // Step 1: start a round.
 
-  wakeForRound(): ReplicaEffect {
+  scheduleNextRound(): ReplicaEffect {
     return { kind: "wake", afterMs: this.#antiEntropy.nextRoundAfterMs(), timer: { kind: "sync" } };
   }
 
@@ -116,20 +116,20 @@ export class Reconciliation {
     const hasNews = this.#hasDiffered || revision !== this.#revisionAtRound || !this.#database.isComplete;
     this.#hasDiffered = false;
     this.#revisionAtRound = revision;
-    const isSkipped = this.#antiEntropy.skipsRound(hasNews || isHurried);
+    const isSkipped = this.#antiEntropy.countRoundAndCheckSkip(hasNews || isHurried);
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
-    if (peer === undefined) return [this.wakeForRound()];
+    if (peer === undefined) return [this.scheduleNextRound()];
     // To purge tombstones, the peer must know which versions are on our disk (durable). A peer with the same versions
     // learns that from the `sum`. Any other peer needs a separate report.
-    const durableReport = this.#peersWithSameVersions.has(peer) ? [] : this.#reports.durable(peer);
-    return [this.wakeForRound(), this.#reports.sum(peer, INVITING_REPLY), ...durableReport];
+    const durableReport = this.#peersWithSameVersions.has(peer) ? [] : this.#reports.sendDurableVersionsIfNew(peer);
+    return [this.scheduleNextRound(), this.#reports.sendHashes(peer, INVITING_REPLY), ...durableReport];
   }
 
   /** Compares with a peer immediately, for example because it has become reachable or its send queue has drained. */
   compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
-    this.#antiEntropy.begin(peer, now);
-    return [this.#reports.sum(peer, INVITING_REPLY)];
+    this.#antiEntropy.beginRoundWith(peer, now);
+    return [this.#reports.sendHashes(peer, INVITING_REPLY)];
   }
 
   forgetPeer(peer: NodeId): void {
@@ -144,7 +144,7 @@ export class Reconciliation {
 
   onSum(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
     // A peer that is still waiting for some rows has no digest that could be compared.
-    this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
+    this.#planner.setPeerComplete(from, theirs.digest !== NOT_COMPARABLE);
     const haveSameVersions = this.#database.held.hash() === theirs.holdingsHash;
     return haveSameVersions ? this.#onSameVersions(from, theirs, now) : this.#onDifferentVersions(from, theirs, now);
   }
@@ -159,8 +159,8 @@ export class Reconciliation {
       // round.
       return [];
     }
-    const report = this.#reports.current(from, INVITING_REPLY);
-    return this.reportsDurableAtOnce ? [report, ...this.#reports.durable(from)] : [report];
+    const report = this.#reports.sendCurrentVersions(from, INVITING_REPLY);
+    return this.reportsDurableAtOnce ? [report, ...this.#reports.sendDurableVersionsIfNew(from)] : [report];
   }
 
   #onSameVersions(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
@@ -168,7 +168,7 @@ export class Reconciliation {
     this.#peersWithSameVersions.add(from);
     this.#planner.noteEqualHoldings(from);
     // The peer has exactly this member's versions on disk, so the optional list of exceptions is left out.
-    if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
+    if (theirs.isDurable) this.#tombstoneGc.noteSameHoldingsExcept(from);
     const effects = [
       ...this.#caughtUp.announce(from, now), // Emits the `synced` event.
       ...this.dependencies.remindWriter(from),
@@ -181,7 +181,7 @@ export class Reconciliation {
     const ours = this.#database.comparableDigest();
     if (ours !== undefined && theirs.digest !== NOT_COMPARABLE)
       effects.push(...this.#compareRows(from, ours, theirs.digest));
-    return theirs.isReply ? effects : [...effects, this.#reports.sum(from, AS_REPLY)];
+    return theirs.isReply ? effects : [...effects, this.#reports.sendHashes(from, AS_REPLY)];
   }
 
   /** Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. */
@@ -224,7 +224,7 @@ export class Reconciliation {
   }
 
   #requestMissingVersions(from: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
-    const requests = this.want(from, this.#requests.findGaps(from, theirs, now), now);
+    const requests = this.requestVersions(from, this.#requests.findGaps(from, theirs, now), now);
     if (requests.length > 0) this.#revisionAtRequest = this.#database.held.revision;
     return requests;
   }
@@ -235,7 +235,7 @@ export class Reconciliation {
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
     this.dependencies.onReceived(dependencies);
     // A dependency on one of this member's own versions may reveal a write that the disk has lost.
-    return this.#diskCheck.onOwnVersion(dependencies.get(this.#database.origin) ?? 0, now);
+    return this.#diskCheck.checkOwnVersionAtPeer(dependencies.get(this.#database.origin) ?? 0, now);
   }
 
   /** Handles the end of a peer's response, and compares again immediately if there may be more to fetch. */
@@ -250,13 +250,13 @@ export class Reconciliation {
   }
 
   /** Requests missing versions from a member, except those already on their way. */
-  want(
+  requestVersions(
     from: NodeId,
     gaps: readonly OriginRanges[],
     now: Now,
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
-    if (this.#planner.isCopying) return []; // The snapshot that is being merged brings nearly all versions anyway.
+    if (this.#planner.isMergingMissingVersions) return []; // The snapshot that is being merged brings nearly all versions anyway.
     return this.#requests.request(from, gaps, now, timeoutMs);
   }
 }

@@ -24,7 +24,7 @@ import { Gathering } from "./gathering.js";
 interface SharedParts extends CommitParts {
   readonly config: AgentConfig;
   readonly inbox: Inbox;
-  /** Compares this replica with peers. Its `want` method requests missing versions. */
+  /** Compares this replica with peers. Its `requestVersions` method requests missing versions. */
   readonly reconciliation: Reconciliation;
   /** Delays changes whose timestamps are in the future. */
   readonly early: EarlyChanges;
@@ -67,12 +67,15 @@ export class RemoteChanges {
     if (this.#shouldGather(newChanges, now)) {
       const writers = newChanges.map(({ origin }) => origin);
       const gaps = inbox.knownGaps(database.held, writers);
-      return [...this.#gathering.waitForMore(config.gossip.gatherMs), ...reconciliation.want(from, gaps, now)];
+      return [
+        ...this.#gathering.waitForMore(config.gossip.gatherMs),
+        ...reconciliation.requestVersions(from, gaps, now),
+      ];
     }
     // Apply the changes now. During a backlog, the scope `fresh` applies only the changes of writers without a backlog,
     // so that those writers do not have to wait for it.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
-    return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
+    return [...applied, ...reconciliation.requestVersions(from, inbox.knownGaps(database.held), now)];
   }
 
   /** Whether to wait for more changes. Waiting helps if frames arrive quickly, with no backlog and no full slice. */
@@ -118,9 +121,9 @@ export class RemoteChanges {
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
 
-    // 3. Schedule a retry of the future-dated changes. `waitFor` needs the complete list of them, so skip this step if
+    // 3. Schedule a retry of the future-dated changes. `blockUntilDue` needs the complete list of them, so skip this step if
     // the scope `fresh` has left out some writers.
-    return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
+    return scope === "fresh" ? effects : [...effects, ...early.blockUntilDue(tooEarly, now)];
   }
 
   // Timers that continue the work.
@@ -159,7 +162,7 @@ export class RemoteChanges {
   onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
     const { database, diskCheck, merge } = this.#shared;
     // If the peer knows of our own version 9, but we have written only 7, then our disk is an old copy.
-    const diskCheckEffects = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
+    const diskCheckEffects = diskCheck.checkOwnVersionAtPeer(piece.dependencies.get(database.origin) ?? 0, now);
     // The piece also counts as the peer's response, for which the disk check may be waiting.
     diskCheck.onAnswered(from, now);
     // This database wrote its own versions, so it need not wait for them.

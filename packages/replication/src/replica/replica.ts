@@ -132,10 +132,10 @@ export class Replica {
       return [
         // An id with writes is replaced only if a copy is suspected, for example because the host's address changed.
         ...this.#diskCheck.renewIfPossiblyCopied(now),
-        ...this.#writes.writeOwn(this.#database.members.enlistment(), now),
+        ...this.#writes.tryWriteSystemRow(this.#database.members.enlistment(), now),
       ];
     };
-    return [this.#reconciliation.wakeForRound(), ...catchDatabaseErrors(joinMemberTable)];
+    return [this.#reconciliation.scheduleNextRound(), ...catchDatabaseErrors(joinMemberTable)];
   }
 
   // Local writes.
@@ -147,7 +147,7 @@ export class Replica {
 
   /** Commits the next deferred writes once the disk check allows it. The check waits for these `members`. */
   releaseWrites(members: readonly NodeId[], now: Now): ReplicaEffect[] {
-    return this.#writes.release(members, now);
+    return this.#writes.tryCommitDeferred(members, now);
   }
 
   write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
@@ -192,14 +192,14 @@ export class Replica {
     const { asks, effects } = this.#spread.onPullDue(now);
     // `pullAfterMs` lists the delay before each attempt. The second delay also serves as the request's timeout.
     const [, timeoutMs] = this.#config.gossip.pullAfterMs;
-    const wants = asks.flatMap(({ from, gaps }) => this.#reconciliation.want(from, gaps, now, timeoutMs));
+    const wants = asks.flatMap(({ from, gaps }) => this.#reconciliation.requestVersions(from, gaps, now, timeoutMs));
     return [...wants, ...effects];
   }
 
   /** Syncs the applied changes to disk if that is due, and then runs the tombstone collector. */
   #syncToDisk(now: Now): ReplicaEffect[] {
     try {
-      if (this.syncsAt(now)) {
+      if (this.wouldSyncDiskAt(now)) {
         this.#database.makeDurable();
         this.#syncedMs = now.monotonicMs;
       }
@@ -216,7 +216,7 @@ export class Replica {
   // Peers.
 
   /** Set in a large cluster, whose members pass changes on for each other instead of all being connected. */
-  set isRelayed(isOn: boolean) {
+  set isLargeCluster(isOn: boolean) {
     // A relay may lose a change. Announcing the numbers of new versions lets the other members notice the loss.
     this.#spread.announcesHeads = isOn;
     // To purge tombstones, a peer must know which versions are on disk here. Many peers connect for only one
@@ -228,7 +228,7 @@ export class Replica {
    * Starts a comparison with a peer that has just connected. Also sends the hash of the latest version received from
    * that peer, so that the peer can tell whether its own disk is an old copy.
    */
-  greet(peer: NodeId, now: Now): ReplicaEffect[] {
+  onPeerConnected(peer: NodeId, now: Now): ReplicaEffect[] {
     const hashFrames = sendHistoryHashes(this.#database, peer);
     // Drop the peer's versions that are still in the inbox. The peer may have restarted from an old disk that lacks
     // those versions, and would then use their numbers for different transactions.
@@ -273,11 +273,11 @@ export class Replica {
 
   /** Whether the check that the disk is not an old copy is unfinished, or writes still wait for it. */
   get defersWrites(): boolean {
-    return this.#diskCheck.isPending;
+    return this.#diskCheck.defersWrites;
   }
 
   /** Whether an anti-entropy round at this time would sync the database to disk. */
-  syncsAt({ monotonicMs }: Now): boolean {
+  wouldSyncDiskAt({ monotonicMs }: Now): boolean {
     return !this.#database.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
   }
 

@@ -54,11 +54,11 @@ export class ReportReceiver {
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
     // If there is nothing to fetch, this peer's turn ends at once.
     const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
-    if (!isPeerAhead) this.#fullReports.onDone(from);
+    if (!isPeerAhead) this.#fullReports.endRequest(from);
     const effects = fetchMissing(theirs, () => theirs);
     if (isReply) return effects;
     const isPeerBehind = hasVersionsBeyond(this.#database.holdings(), theirs);
-    return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
+    return isPeerBehind ? [...effects, this.#reports.sendCurrentVersions(from, AS_REPLY)] : effects;
   }
 
   onShort(from: NodeId, frame: ShortReport, now: Now, fetchMissing: FetchMissing): ReplicaEffect[] {
@@ -69,29 +69,29 @@ export class ReportReceiver {
     if (ourRestHash !== restHash) return this.#askForFullReport(from, frame, now);
 
     // The peer holds the same as this member, except for the listed writers.
-    if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
+    if (isDurable) this.#tombstoneGc.noteSameHoldingsExcept(from, listed);
     const effects = fetchMissing(listed, () => new Map([...ours.all(), ...listed]));
     effects.push(...this.resumePostponedPeers(from));
     if (isReply) return effects;
     const oursForListed = [...listed.keys()].map((writer) => [writer, ours.get(writer) ?? NO_HOLDING] as const);
     const isPeerBehind = hasVersionsBeyond(oursForListed, listed);
-    return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
+    return isPeerBehind ? [...effects, this.#reports.sendCurrentVersions(from, AS_REPLY)] : effects;
   }
 
   #askForFullReport(peer: NodeId, { isReply, isDurable }: ShortReport, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(peer, now); // The peer has responded, even if its report was not enough.
-    if (!this.#fullReports.mayAsk(peer, now)) return []; // It is another peer's turn, so this one is postponed.
+    if (!this.#fullReports.beginRequestOrPostpone(peer, now)) return []; // It is another peer's turn, so this one is postponed.
     // The full report replaces the short report, so the request tells the peer which flags the short report had.
     return [{ kind: "frame", to: peer, frame: { kind: "holdings-want", isReply, isDurable } }];
   }
 
   /**
-   * Starts a new comparison with each postponed peer, by sending a checksum (`sum`). Call it when a peer's hash matches
+   * Starts a new comparison with each postponed peer, by sending a checksum (`sendHashes`). Call it when a peer's hash matches
    * this member's. This member has then largely caught up, so the postponed peers' short reports may now be enough.
    */
   resumePostponedPeers(matchedPeer: NodeId): ReplicaEffect[] {
-    const postponedPeers = this.#fullReports.onMatched(matchedPeer);
-    return postponedPeers.map((peer) => this.#reports.sum(peer, INVITING_REPLY));
+    const postponedPeers = this.#fullReports.endRequestAndTakePostponed(matchedPeer);
+    return postponedPeers.map((peer) => this.#reports.sendHashes(peer, INVITING_REPLY));
   }
 
   /** Ends a peer's turn, once it has sent the missing versions. Returns whether other peers were postponed for it. */

@@ -42,7 +42,7 @@ export class Reports {
   }
 
   /** Builds the smallest report: a hash of the current versions, and a hash of all rows (the digest). */
-  sum(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
+  sendHashes(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     const { database } = this.#parts;
     // Omit the digest while the rows are expected to differ from a peer's, as they do after a rejected change.
     const digest = database.comparableDigest() ?? NOT_COMPARABLE;
@@ -51,12 +51,12 @@ export class Reports {
   }
 
   /** Lists the current versions. */
-  current(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
+  sendCurrentVersions(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     return frameTo(to, this.#lists.shortIfPossible({ isReply, isDurable: this.#isAllOnDisk }));
   }
 
   /** Lists the versions at the last fsync, unless the peer already has that list. */
-  durable(to: NodeId): ReplicaEffect[] {
+  sendDurableVersionsIfNew(to: NodeId): ReplicaEffect[] {
     const lastFsync = this.#parts.tombstoneGc.durable;
     if (lastFsync === undefined || this.#reportedRevisions.get(to) === lastFsync.revision) return [];
     this.#reportedRevisions.set(to, lastFsync.revision);

@@ -35,7 +35,7 @@ export class RequestResponder {
    * Starts the response to a request for versions. All steps contribute to a single response, because each further
    * response would cost the peer two round trips. After a database error, the peer gets nothing rather than a fragment.
    */
-  answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
+  respondWithVersions(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const database = this.#database;
     const { gossip } = this.#config;
     const steps = this.#allowedSteps(from);
@@ -77,7 +77,7 @@ export class RequestResponder {
     const response = draft.frames();
     // The response cannot include a deletion whose tombstone has been purged, so it begins by announcing such purges.
     const { deletions } = this.#database;
-    const lastPurgedByWriter = deletions.forgotten();
+    const lastPurgedByWriter = deletions.latestPurgedVersions();
     const purged = purgesAffecting(draft.wants, lastPurgedByWriter);
     // `horizon` is the latest timestamp of any purged tombstone.
     const announcement = purged.size === 0 ? [] : purgeFrames(purged, deletions.horizon);
@@ -85,7 +85,7 @@ export class RequestResponder {
   }
 
   /** Responds with one snapshot piece. Throws `store-failed`, in which case the peer asks again or elsewhere. */
-  piece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
+  respondWithPiece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
     return this.#snapshots.sendPiece(to, want, now);
   }
 

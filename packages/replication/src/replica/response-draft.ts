@@ -37,7 +37,7 @@ export class ResponseDraft {
     this.wants = wants;
     this.#bytesLeft = config.repairBytesMax;
     this.#stepsLeft = steps;
-    this.#forgotten = database.deletions.forgotten();
+    this.#forgotten = database.deletions.latestPurgedVersions();
 
     // Accept only the first `wantVersionsMax` of the requested versions.
     let versionsLeft = config.wantVersionsMax;
@@ -56,7 +56,7 @@ export class ResponseDraft {
    * deletion.
    */
   get isOutdated(): boolean {
-    return this.#forgotten !== this.#database.deletions.forgotten(); // Each purge creates a new object.
+    return this.#forgotten !== this.#database.deletions.latestPurgedVersions(); // Each purge creates a new object.
   }
 
   /** Performs one step, and returns true if the response is ready. Throws `store-failed`. */

@@ -16,7 +16,7 @@ type LastHeard = ReadonlyMap<NodeId, number>;
 interface Liveness {
   readonly heardOf: LastHeard;
   /** Whether a member that still counts as live is suspected of having failed, or has had its connections closed. */
-  readonly isMissed: (node: NodeId) => boolean;
+  readonly isSuspectOrDisconnected: (node: NodeId) => boolean;
   /** Members that are running again, although the table still lists them as departed. */
   readonly returned?: readonly NodeId[];
 }
@@ -35,7 +35,7 @@ export interface RollCall {
 
 export function takeRollCall({ members, origin }: DatabasePort, config: AgentConfig, liveness: Liveness): RollCall {
   const self = originNode(origin);
-  const { heardOf: live, isMissed: isSuspected, returned = [] } = liveness;
+  const { heardOf: live, isSuspectOrDisconnected: isSuspected, returned = [] } = liveness;
   const voters = [...new Set([...members.voters(), ...returned])];
   // Unlike the voters, the roster includes the members that are listed as departed.
   const others = members.roster().filter((node) => node !== self);

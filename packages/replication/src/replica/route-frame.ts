@@ -57,7 +57,7 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
   //
   // The announcement may show that this member has missed a deletion which the peer can no longer send. This member
   // then ignores the response's data, and starts a merge when `repaired` arrives.
-  const hasMissedDeletions = announcements.outdates(from);
+  const hasMissedDeletions = announcements.revealsMissedDeletions(from);
   switch (frame.kind) {
     // New data.
     case "changes": // "Apply these transactions."
@@ -81,7 +81,7 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
 
     // Catching up.
     case "want": // "Send me these versions."
-      return responder.answer(from, frame.wants);
+      return responder.respondWithVersions(from, frame.wants);
     case "repairing": // "The versions that you wanted follow."
       if (hasMissedDeletions) return [];
       return catchDatabaseErrors(() => reconciliation.onRepairing(frame.dependencies, now));
@@ -93,7 +93,7 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
       ];
     // "These are my hashes of your own transactions." They can reveal that this member's disk is an old copy.
     case "links":
-      return catchDatabaseErrors(() => diskCheck.onLinks(frame.links, now));
+      return catchDatabaseErrors(() => diskCheck.checkOwnHashesAtPeer(frame.links, now));
     // "I have purged these tombstones." The announcement consists of up to three frames.
     case "horizon":
     case "forgotten":
@@ -105,11 +105,11 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
 
     // Merges.
     case "piece-want": // "Send me a piece of your snapshot."
-      return catchDatabaseErrors(() => responder.piece(from, frame, now));
+      return catchDatabaseErrors(() => responder.respondWithPiece(from, frame, now));
     case "piece": // "Here is a piece of mine."
       return catchDatabaseErrors(() => remoteChanges.onSnapshot(from, frame, announcements.take(from), now));
     case "differs": // "Our rows differ, so merge my snapshot."
-      planner.onDiffers(from);
+      planner.onAskedToMerge(from);
       return [];
     case "unknown":
       return [];

@@ -4,11 +4,11 @@
  *
  * Each writer numbers its transactions 1, 2, 3 and so on, and these numbers are called versions.
  */
-import { holdingsWithin } from "@patina/base";
+import { truncateToMaxGaps } from "@patina/base";
 import type { Frame, SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
-import { appliedIn, latestVersion, missingDependencies } from "./held.js";
+import { appliedHoldings, latestVersion, missingDependencies } from "./held.js";
 import { purgeFrames } from "./purge-announcements.js";
 
 interface SenderState {
@@ -24,7 +24,7 @@ interface SenderState {
 
 /** Returns the state for the first piece. The holdings are cut off after `spansMax` gaps, the most a peer accepts. */
 export function fullState(database: DatabasePort, config: AgentConfig): SenderState {
-  const holdings = holdingsWithin(appliedIn(database), config.gossip.spansMax);
+  const holdings = truncateToMaxGaps(appliedHoldings(database), config.gossip.spansMax);
   return { holdings, dependencies: database.dependencies() };
 }
 
@@ -42,11 +42,11 @@ export function stateSince(database: DatabasePort, revision: number): SenderStat
  * needs them if it has a row that the snapshot lacks: that row was either deleted here, or has never arrived here.
  */
 export function purgeAnnouncement({ deletions }: DatabasePort): Frame[] {
-  const lastPurgedVersions = deletions.forgotten();
+  const lastPurgedVersions = deletions.latestPurgedVersions();
   if (lastPurgedVersions.size === 0) return [];
   // The peer keeps a row that is newer than every purged tombstone, because none of them can have deleted the row.
   const newestPurgedTimestamp = deletions.horizon;
   // The peer also keeps a row whose version had not arrived here by the time of the purge.
-  const versionsHeldAtPurge = deletions.settled();
+  const versionsHeldAtPurge = deletions.versionsHeldAtPurge();
   return [...purgeFrames(lastPurgedVersions, newestPurgedTimestamp), { kind: "settled", heads: versionsHeldAtPurge }];
 }

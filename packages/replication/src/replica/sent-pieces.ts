@@ -25,7 +25,7 @@ export class SentPieces {
 
   remember(peer: NodeId, number: number): void {
     const { held, deletions } = this.#database;
-    this.#lastSentPieces.set(peer, { number, revision: held.revision, purged: deletions.forgotten() });
+    this.#lastSentPieces.set(peer, { number, revision: held.revision, purged: deletions.latestPurgedVersions() });
   }
 
   /**
@@ -35,8 +35,8 @@ export class SentPieces {
   findContinuable(peer: NodeId, lastReceivedByPeer: number): SentPiece | undefined {
     const sent = this.#lastSentPieces.get(peer);
     if (sent?.number !== lastReceivedByPeer) return undefined;
-    // `forgotten` returns the same map object until more tombstones are purged.
-    return sent.purged === this.#database.deletions.forgotten() ? sent : undefined;
+    // `latestPurgedVersions` returns the same map object until more tombstones are purged.
+    return sent.purged === this.#database.deletions.latestPurgedVersions() ? sent : undefined;
   }
 
   forgetPeer(peer: NodeId): void {

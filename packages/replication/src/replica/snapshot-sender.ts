@@ -56,7 +56,7 @@ export class SnapshotSender {
     if (isLastPiece) this.forgetPeer(to);
     else if (mustVerify) this.#verifiedPeers.add(to);
     // Pause purging until the last piece, because a purge would force the peer to start the snapshot again.
-    this.#tombstoneGc.noteRead(to, isLastPiece, now);
+    this.#tombstoneGc.pauseUntilLastPiece(to, isLastPiece, now);
 
     const piece = this.#buildPiece(rows, basePiece);
     if (!isLastPiece) this.#sentPieces.remember(to, this.#pieceCount);

@@ -75,7 +75,7 @@ export class Spread {
   pushOwn(changes: readonly OwnChange[], now: Now): ReplicaEffect[] {
     if (changes.length === 0) return [];
     const bytes = changes.reduce((sum, { change }) => sum + changeBytes(change), 0);
-    const isWithinLimit = this.#rateLimit.spend(bytes, now);
+    const isWithinLimit = this.#rateLimit.trySpend(bytes, now);
     const limitEvents = this.#setOverLimit(!isWithinLimit);
     if (!isWithinLimit) return [...limitEvents, ...this.#scheduleAnnouncement(this.#database.origin)];
 
@@ -96,7 +96,7 @@ export class Spread {
   }
 
   /** Schedules the announcement of new heads after other members' changes were applied. */
-  applied(changes: readonly Change[]): ReplicaEffect[] {
+  announceApplied(changes: readonly Change[]): ReplicaEffect[] {
     if (!this.announcesHeads) return [];
     return [...new Set(changes.map(({ origin }) => origin))].flatMap((origin) => this.#scheduleAnnouncement(origin));
   }
@@ -127,7 +127,7 @@ export class Spread {
   /** Announces heads again, if some are due. */
   onHeadsDue(): ReplicaEffect[] {
     const holdings = this.#database.held;
-    const heads = this.#heads.takeDue((origin) => holdings.get(origin)?.head ?? 0);
+    const heads = this.#heads.takeHeadsToAnnounce((origin) => holdings.get(origin)?.head ?? 0);
     return heads.size === 0 ? [] : [{ kind: "announce-heads", heads }, this.#wakeForHeads()];
   }
 
@@ -135,7 +135,7 @@ export class Spread {
   onPullDue(now: Now): { asks: GapRequest[]; effects: ReplicaEffect[] } {
     const holdings = this.#database.held;
     const isHeld = (origin: OriginId, head: number): boolean => (holdings.get(origin)?.head ?? 0) >= head;
-    const { pulls, wakeAfterMs } = this.#heads.pulls(isHeld, now);
+    const { pulls, wakeAfterMs } = this.#heads.takeDuePulls(isHeld, now);
     const asks = pulls.map(({ origin, head, from }) => {
       const held = holdings.get(origin) ?? NO_HOLDING;
       // Request the known gaps, and everything between the local head and the announced one.

@@ -35,24 +35,24 @@ test("writes begin under the old id once all members have confirmed the database
   const { origin } = database;
   const check = new StaleDiskCheck(database, config, true);
   check.onHoldings(B, holding(2), false, at(0));
-  expect([check.decide([B, C], at(1)), check.mayWrite]).toEqual([[], false]);
+  expect([check.allowWritesIfWaitOver([B, C], at(1)), check.mayWrite]).toEqual([[], false]);
   check.onHoldings(C, holding(1), true, at(2)); // C has versions that are missing here.
-  check.decide([B, C], at(3));
+  check.allowWritesIfWaitOver([B, C], at(3));
   expect(check.mayWrite).toBe(false);
   check.onAnswered(C, at(4));
-  expect([check.decide([B, C], at(5)), check.mayWrite, database.origin]).toEqual([[], true, origin]);
+  expect([check.allowWritesIfWaitOver([B, C], at(5)), check.mayWrite, database.origin]).toEqual([[], true, origin]);
 });
 
 test("writes begin under a new id if some or all members do not confirm the database in time", () => {
   for (const isConfirmed of [true, false]) {
     const check = new StaleDiskCheck(database, config, true);
-    check.decide([B, C], at(0));
+    check.allowWritesIfWaitOver([B, C], at(0));
     if (isConfirmed) check.onHoldings(B, holding(2), false, at(0));
     const waitMs = isConfirmed ? config.confirmAllMs : config.aloneAfterMs;
-    check.decide([B, C], at(waitMs - 1));
+    check.allowWritesIfWaitOver([B, C], at(waitMs - 1));
     expect(check.mayWrite).toBe(false);
     const { origin } = database;
-    expect(reasons(check.decide([B, C], at(waitMs)))).toEqual(["unconfirmed"]);
+    expect(reasons(check.allowWritesIfWaitOver([B, C], at(waitMs)))).toEqual(["unconfirmed"]);
     expect([check.mayWrite, check.isUnconfirmed, database.origin === origin]).toEqual([true, !isConfirmed, false]);
     write(`c${waitMs}`);
   }
@@ -61,10 +61,10 @@ test("writes begin under a new id if some or all members do not confirm the data
 test("a database that lacks some of its own versions gets a new id and waits until it has caught up", () => {
   const check = new StaleDiskCheck(database, config, true);
   expect(reasons(check.onHoldings(B, holding(3), true, at(0)))).toEqual(["old-copy"]);
-  check.decide([B], at(1));
+  check.allowWritesIfWaitOver([B], at(1));
   expect(check.mayWrite).toBe(false);
   check.onSynced(B, at(2));
-  check.decide([B], at(3));
+  check.allowWritesIfWaitOver([B], at(3));
   expect(check.mayWrite).toBe(true);
 });
 
@@ -75,8 +75,8 @@ test("a database that has reused version numbers gets a new id, and names the fo
   const chain = must(database.chains.own(2), "a chain");
   const other = idOf(9) + "0".repeat(16);
   check.onHoldings(B, new Map([...holding(2), [other, { head: 5, gaps: Ranges.empty }]]), false, at(0));
-  expect(check.onLinks([{ origin, version: 2, chain }], at(1))).toEqual([]);
-  const [effect] = check.onLinks([{ origin, version: 2, chain: chain + 1n }], at(2));
+  expect(check.checkOwnHashesAtPeer([{ origin, version: 2, chain }], at(1))).toEqual([]);
+  const [effect] = check.checkOwnHashesAtPeer([{ origin, version: 2, chain: chain + 1n }], at(2));
   expect(effect).toMatchObject({ event: { kind: "renewed", reason: "forked" } });
   expect([check.takeFork(), check.takeFork()]).toEqual([true, false]);
   expect(database.lineage.forks).toEqual(new Map([[origin, 0]]));
@@ -86,6 +86,6 @@ test("a fork that this process has caused leaves the earlier versions out", () =
   const { origin } = database;
   const check = new StaleDiskCheck(database, config, false);
   write("c");
-  expect(reasons(check.onOwnVersion(9, at(0)))).toEqual(["forked"]);
+  expect(reasons(check.checkOwnVersionAtPeer(9, at(0)))).toEqual(["forked"]);
   expect(database.lineage.forks).toEqual(new Map([[origin, 2]]));
 });

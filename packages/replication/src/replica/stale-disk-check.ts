@@ -25,7 +25,7 @@ export class StaleDiskCheck {
   #mayWrite: boolean;
   /** Whether this database has caught up with at least one peer since the start. */
   #isCaughtUp = false;
-  /** When `decide` was first called, on the monotonic clock. */
+  /** When `allowWritesIfWaitOver` was first called, on the monotonic clock. */
   #startedMs: number | undefined;
   /** When the database last took a new id. Undefined if it has kept its id. */
   #renewedMs: number | undefined;
@@ -51,7 +51,7 @@ export class StaleDiskCheck {
   }
 
   /** Switches the database to a new origin id. Throws `store-failed`. */
-  renew(reason: RenewReason, now: Now): ReplicaEffect[] {
+  takeNewOrigin(reason: RenewReason, now: Now): ReplicaEffect[] {
     this.#database.renew();
     this.#history.onNewId();
     this.#renewedMs = now.monotonicMs;
@@ -59,7 +59,7 @@ export class StaleDiskCheck {
   }
 
   #renewIfNeeded(reason: RenewReason | undefined, now: Now): ReplicaEffect[] {
-    return reason === undefined ? [] : this.renew(reason, now);
+    return reason === undefined ? [] : this.takeNewOrigin(reason, now);
   }
 
   // Step 1: checks at startup, which need no peer. They may throw `store-failed`.
@@ -90,7 +90,7 @@ export class StaleDiskCheck {
   }
 
   /** Sets `mayWrite` once the wait is over. `members` are the other nodes that must confirm. */
-  decide(members: readonly NodeId[], now: Now): ReplicaEffect[] {
+  allowWritesIfWaitOver(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#mayWrite) return [];
     this.#startedMs ??= now.monotonicMs;
     if (this.#renewedMs !== undefined) {
@@ -107,7 +107,7 @@ export class StaleDiskCheck {
     }
     // The wait has timed out with only some confirmations, or with none. Either way, only a new id is safe.
     if (state === "none-confirmed") this.isUnconfirmed = true;
-    const effects = this.renew("unconfirmed", now);
+    const effects = this.takeNewOrigin("unconfirmed", now);
     this.#mayWrite = true;
     return effects;
   }
@@ -118,7 +118,7 @@ export class StaleDiskCheck {
   }
 
   /** Whether the check is unfinished or writes are still waiting. */
-  get isPending(): boolean {
+  get defersWrites(): boolean {
     return !this.#mayWrite || this.#deferred.length > 0;
   }
 
@@ -133,7 +133,7 @@ export class StaleDiskCheck {
 
   /**
    * Handles a peer's report of the versions that it holds: counts the report as a confirmation, and then checks it.
-   * Counting first is safe. If the check exposes an old copy, the database takes a new id, and `decide` no longer looks
+   * Counting first is safe. If the check exposes an old copy, the database takes a new id, and `allowWritesIfWaitOver` no longer looks
    * at confirmations.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isFetchingFromPeer: boolean, now: Now): ReplicaEffect[] {
@@ -142,7 +142,7 @@ export class StaleDiskCheck {
     if (isFetchingFromPeer) this.#confirmations.awaitResponse(peer);
     else this.#confirmations.confirm(peer, now);
     const ourLastVersionAtPeer = theirs.get(this.#database.origin)?.head ?? 0;
-    return this.onOwnVersion(ourLastVersionAtPeer, now);
+    return this.checkOwnVersionAtPeer(ourLastVersionAtPeer, now);
   }
 
   /** Counts the peer's confirmation, now that the versions requested from that peer have arrived. */
@@ -166,12 +166,12 @@ export class StaleDiskCheck {
   // Step 3: keep watching for lost versions, and for a fork, in which one number was used for two transactions.
 
   /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
-  onOwnVersion(version: number, now: Now): ReplicaEffect[] {
+  checkOwnVersionAtPeer(version: number, now: Now): ReplicaEffect[] {
     return this.#renewIfNeeded(this.#history.checkVersion(version), now);
   }
 
   /** Checks a peer's hashes of this database's transactions, and takes a new id if they differ from ours. */
-  onLinks(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
+  checkOwnHashesAtPeer(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
     return this.#renewIfNeeded(this.#history.checkHashes(links), now);
   }
 

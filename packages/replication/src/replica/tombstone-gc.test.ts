@@ -44,7 +44,7 @@ test("forgetting waits while the copy is joining, or a peer is reading its rows"
   };
   expect(forgetsAt(0)).toBe(false);
   joining.isWaiting = false;
-  gc.noteRead(B, false, NOW);
+  gc.pauseUntilLastPiece(B, false, NOW);
   expect([forgetsAt(1), forgetsAt(60_000)]).toEqual([false, true]);
 });
 
@@ -57,7 +57,9 @@ test("a peer that requests forgotten versions is told so", () => {
   const heads = new Map([[theirs, 4]]);
   const answerer = new RequestResponder(database, testAgentConfig, gc);
   const told = (to: NodeId, wants: OriginRanges[]) =>
-    answerer.answer(to, wants).filter((it) => it.kind === "frame" && /horizon|forgotten/.test(it.frame.kind));
+    answerer
+      .respondWithVersions(to, wants)
+      .filter((it) => it.kind === "frame" && /horizon|forgotten/.test(it.frame.kind));
   const wanting = (low: number): OriginRanges[] => [{ origin: theirs, versions: Ranges.of(low, 9) }];
   expect(told(B, wanting(1))).toEqual([]);
   database.forgotten = heads;

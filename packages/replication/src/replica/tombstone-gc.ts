@@ -99,7 +99,7 @@ export class TombstoneGc {
   #endRoundIfOver(memberDatabaseIds: readonly OriginId[], now: Now): void {
     if (this.#roundThrottle.isTooSoon(now) || !this.#stability.isRoundOver(memberDatabaseIds)) return;
     this.#roundThrottle.noteScan(now);
-    const stableHeads = this.#stability.advance(memberDatabaseIds, now);
+    const stableHeads = this.#stability.tryEndRound(memberDatabaseIds, now);
     if (stableHeads === undefined) return;
     this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
     this.rounds++;
@@ -114,7 +114,7 @@ export class TombstoneGc {
     const purgeBefore = timestampAgo(tombstoneTtlMs);
     const purgeBeforeIfVeryMany = timestampAgo(tombstoneTtlMinMs);
     const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
-    this.#database.deletions.noteStable(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
+    this.#database.deletions.startPurge(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
   }
 
   // The reports that make up a round.
@@ -122,18 +122,18 @@ export class TombstoneGc {
   /** Records a member's report of what it holds on disk. Ignores a sender that is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
     const databaseId = this.#databaseIdOf(member);
-    if (databaseId !== undefined) this.#stability.noteHeld(databaseId, holdings);
+    if (databaseId !== undefined) this.#stability.recordFullReport(databaseId, holdings);
   }
 
   /** Records a member's short report: "I hold the same versions as you, except for these writers." */
-  noteHeldExcept(member: NodeId, exceptions: Holdings = new Map()): void {
+  noteSameHoldingsExcept(member: NodeId, exceptions: Holdings = new Map()): void {
     const { held } = this.#database;
     // Without exceptions, the member's holdings equal this member's, so a copy of those can serve as a full report.
     // Take this shortcut only if there are few writers, because the copy is expensive otherwise.
     const hasFewWriters = held.size <= this.#config.gossip.wholeOriginsMax;
     if (exceptions.size === 0 && hasFewWriters) return this.noteHeld(member, held.all());
     const databaseId = this.#databaseIdOf(member);
-    if (databaseId !== undefined) this.#stability.noteHeldExcept(databaseId, exceptions, held);
+    if (databaseId !== undefined) this.#stability.recordPartialReport(databaseId, exceptions, held);
   }
 
   /** The id of a member's database. The cache is rebuilt whenever the member table returns a new array of ids. */
@@ -161,7 +161,7 @@ export class TombstoneGc {
   }
 
   /** Pauses purging while a peer reads a snapshot, because a purge would force the peer to restart its merge. */
-  noteRead(peer: NodeId, isLastPiece: boolean, now: Now): void {
+  pauseUntilLastPiece(peer: NodeId, isLastPiece: boolean, now: Now): void {
     if (isLastPiece) return this.#snapshotReaders.onFinished(peer);
     this.#snapshotReaders.onRequest(peer, now);
     this.#database.deletions.pause();

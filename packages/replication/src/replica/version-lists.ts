@@ -5,7 +5,7 @@
  *
  * Both describe the current versions, unless the caller passes `atLastFsync` to describe the versions on disk.
  */
-import { holdingsWithin, type Now } from "@patina/base";
+import { truncateToMaxGaps, type Now } from "@patina/base";
 import { type Frame, RecentOrigins, type Report } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
@@ -23,19 +23,19 @@ export class VersionLists {
   }
 
   shortIfPossible(flags: Report, atLastFsync?: DurableHoldings): Frame {
-    const recent = this.#recentOrigins.describe(atLastFsync);
+    const recent = this.#recentOrigins.shortReport(atLastFsync);
     return recent === undefined ? this.full(flags, atLastFsync) : { kind: "recent", ...recent, ...flags };
   }
 
   full(flags: Report, atLastFsync?: DurableHoldings): Frame {
     const allVersions = atLastFsync?.holdings ?? this.#database.holdings();
     // A peer accepts only `spansMax` gaps in an origin's versions, so any versions beyond them are left out.
-    const holdings = holdingsWithin(allVersions, this.#config.gossip.spansMax);
+    const holdings = truncateToMaxGaps(allVersions, this.#config.gossip.spansMax);
     return { kind: "holdings", holdings, ...flags };
   }
 
   /** Call it regularly, so that idle origins drop out of the short list. */
   onRound(now: Now): void {
-    this.#recentOrigins.age(now);
+    this.#recentOrigins.startNewPeriodIfDue(now);
   }
 }

@@ -4,7 +4,7 @@
  * in the inbox and 10-12 have been requested, the frame asks for 13-17.
  */
 import { type Holdings, type NodeId, type Now, type OriginId, Ranges, VERSION_MAX } from "@patina/base";
-import { type AntiEntropy, type Inbox, needFrom, type OriginRanges } from "@patina/gossip";
+import { type AntiEntropy, type Inbox, versionsToRequest, type OriginRanges } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import type { EarlyChanges } from "./early-changes.js";
@@ -35,7 +35,7 @@ export class VersionRequests {
 
   /** The versions that the peer holds, and that are neither here nor on their way. */
   findGaps(peer: NodeId, peerHoldings: Holdings, now: Now): readonly OriginRanges[] {
-    return needFrom(this.#database.held, peerHoldings, this.#config.gossip.wantVersionsMax, (origin) =>
+    return versionsToRequest(this.#database.held, peerHoldings, this.#config.gossip.wantVersionsMax, (origin) =>
       this.#excludedVersions(peer, origin, now),
     );
   }
@@ -65,7 +65,7 @@ export class VersionRequests {
    * they could otherwise fill every request, and the real gap would never close.
    */
   #excludedVersions(peer: NodeId, origin: OriginId, now: Now): Ranges {
-    if (this.#early.has(origin)) return Ranges.of(1, VERSION_MAX);
-    return this.#inbox.parkedVersions(origin).union(this.#antiEntropy.requested(origin, now, peer));
+    if (this.#early.isBlocked(origin)) return Ranges.of(1, VERSION_MAX);
+    return this.#inbox.bufferedVersions(origin).union(this.#antiEntropy.expectedVersions(origin, now, peer));
   }
 }

@@ -45,7 +45,7 @@ export class Delivery {
   }
 
   /** Whether the cluster is large enough to send changes through relays. */
-  get isRelayed(): boolean {
+  get isLargeCluster(): boolean {
     return this.#topology.isLarge;
   }
 
@@ -60,7 +60,7 @@ export class Delivery {
       if (address !== undefined) effects.push(...this.#streams.connect(node, address));
     }
     for (const node of previousPeers) {
-      if (!this.#streamPeers.has(node) && up.has(node)) effects.push(...this.#streams.release(node));
+      if (!this.#streamPeers.has(node) && up.has(node)) effects.push(...this.#streams.disconnectOutgoing(node));
     }
     return effects;
   }
@@ -119,7 +119,7 @@ export class Delivery {
 
   /** Sends the encoded changes to a peer, or only a `heads` frame if the peer's send queue has overflowed. */
   #push(node: NodeId, lane: Lane, bytes: Uint8Array, changes: readonly Change[]): Effect[] {
-    if (this.#streams.isLagging(node)) return this.#streams.sendHeads(node, encodeHeads(changes));
+    if (this.#streams.hasSendQueueOverflowed(node)) return this.#streams.sendHeads(node, encodeHeads(changes));
     return this.#streams.send(node, lane, bytes);
   }
 }

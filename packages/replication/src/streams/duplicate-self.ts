@@ -39,7 +39,7 @@ export class DuplicateSelfDetector {
       return this.#streams.close(stream, "it is this agent itself"); // The agent's own address can be among the seeds.
     }
     // If the other process started later, this call marks the local one as superseded.
-    const events = this.#supersededState.onMet(start, now);
+    const events = this.#supersededState.onDuplicateConnected(start, now);
     const isOlderThanWatched = this.#laterProcess !== undefined && isLater(this.#laterProcess.start, start);
     // Watch only the latest process. If the watched process itself has answered, this call resets `unanswered`.
     if (!isOlderThanWatched) this.#watchIfCredible(start, now);
@@ -58,11 +58,11 @@ export class DuplicateSelfDetector {
       return this.#streams.refuse(stream, laterProcessIsRunning);
     }
     // Only the end that accepted the stream closes it, so that the dialling end gets to read all frames.
-    return this.#streams.closeAccepted(stream, reason);
+    return this.#streams.closeIfIncoming(stream, reason);
   }
 
   /** Handles a referral: "a later process runs at this address". Watches that process if it is the latest known. */
-  onOutlived({ boot, address }: ProcessStart, now: Now): void {
+  onLaterProcessReported({ boot, address }: ProcessStart, now: Now): void {
     const start = { boot, address };
     if (this.#laterProcess === undefined || isLater(start, this.#laterProcess.start)) this.#watchIfCredible(start, now);
   }

@@ -142,14 +142,16 @@ describe("a stream we dial", () => {
   test("is unusable after a refusal, left for the other end to close, and redialed late", () => {
     const stream = ready(PEER);
     expect(kinds(streams.refuse(stream, new Uint8Array([1])))).toEqual(["send", "wake"]);
-    expect([streams.isRefused(stream), streams.nodeOf(stream), streams.reachable()]).toEqual([true, undefined, []]);
+    expect([streams.isRefusedByUs(stream), streams.nodeOf(stream), streams.reachable()]).toEqual([true, undefined, []]);
     expect(streams.onGreetingDue(stream)).toEqual([{ kind: "close-stream", stream, reason: "no greeting" }]);
     expect(streams.onClosed(stream).effects).toMatchObject([{ kind: "wake", afterMs: config.redialMaxMs }]);
     streams.redial(PEER);
     const again = "out-2";
     streams.onOpened(again, "out");
     streams.onHello(again, hello(PEER));
-    expect(streams.onRefused(again, "outlived")).toEqual([{ kind: "close-stream", stream: again, reason: "outlived" }]);
+    expect(streams.onRefusedByPeer(again, "outlived")).toEqual([
+      { kind: "close-stream", stream: again, reason: "outlived" },
+    ]);
     expect(streams.onClosed(again).effects).toMatchObject([{ kind: "wake", afterMs: config.redialMaxMs }]);
   });
 
@@ -251,7 +253,7 @@ describe("a peer that cannot keep up", () => {
     streams.onFlushed(stream, 1_000_000); // The greeting has left.
     expect(bytesOf(streams.send(PEER, "own", quarter))).toBe(quarter.length); // A single frame may exceed the window.
     for (let i = 0; i < 4; i++) expect(streams.send(PEER, "own", quarter)).toEqual([]);
-    expect(streams.isLagging(PEER)).toBe(false);
+    expect(streams.hasSendQueueOverflowed(PEER)).toBe(false);
     const full = streams.send(PEER, "own", quarter);
     expect(full).toEqual([{ kind: "event", event: { kind: "peer-lagging", peer: PEER } }]);
     expect(streams.send(PEER, "own", quarter)).toEqual([]);
@@ -260,7 +262,7 @@ describe("a peer that cannot keep up", () => {
       Array.from({ length: 4 }, () => [quarter.length, undefined]),
     );
     expect(streams.onFlushed(stream, quarter.length)).toEqual({ effects: [], caughtUp: PEER });
-    expect([streams.isLagging(PEER), streams.onFlushed(stream, own).caughtUp]).toEqual([false, undefined]);
+    expect([streams.hasSendQueueOverflowed(PEER), streams.onFlushed(stream, own).caughtUp]).toEqual([false, undefined]);
   });
 
   test("gets frames by priority, with at least a tenth for repairs", () => {
@@ -288,11 +290,11 @@ describe("a peer that cannot keep up", () => {
   test("stops lagging when its stream closes", () => {
     const stream = ready(PEER);
     for (let i = 0; i < 7; i++) streams.send(PEER, "own", quarter);
-    expect(streams.isLagging(PEER)).toBe(true);
+    expect(streams.hasSendQueueOverflowed(PEER)).toBe(true);
     streams.onClosed(stream);
-    expect(streams.isLagging(PEER)).toBe(false);
+    expect(streams.hasSendQueueOverflowed(PEER)).toBe(false);
     streams.redial(PEER);
-    expect(streams.isLagging(PEER)).toBe(false);
+    expect(streams.hasSendQueueOverflowed(PEER)).toBe(false);
   });
 });
 
@@ -327,7 +329,7 @@ describe("a member that has many others to dial", () => {
 
 test("a refusal counts only until a dial ends in another way", () => {
   streams.onClosed(dial(PEER), true);
-  expect(streams.hasRefused("b:1")).toBe(true);
+  expect(streams.foundNoListenerAt("b:1")).toBe(true);
   streams.onClosed(dial(PEER), false);
-  expect(streams.hasRefused("b:1")).toBe(false);
+  expect(streams.foundNoListenerAt("b:1")).toBe(false);
 });

@@ -90,7 +90,7 @@ export class PeerStreams {
   }
 
   /** Closes the outgoing stream to a live member, and stops redialling. Streams that the member opened stay open. */
-  release(node: NodeId): Effect[] {
+  disconnectOutgoing(node: NodeId): Effect[] {
     this.#schedule.forget(node);
     return this.#closeOutgoingStream(node, "not needed");
   }
@@ -175,7 +175,7 @@ export class PeerStreams {
     return this.#startQueuedDials();
   }
 
-  // Rejecting and closing. To reject a stream, one end calls `refuse`, and the other end then gets `onRefused`.
+  // Rejecting and closing. To reject a stream, one end calls `refuse`, and the other end then gets `onRefusedByPeer`.
 
   /**
    * Rejects a stream: ignores its frames from now on, and sends the reason. The other end is expected to close the
@@ -197,12 +197,12 @@ export class PeerStreams {
   }
 
   /** Whether this agent has rejected the stream by calling `refuse`. */
-  isRefused(id: StreamId): boolean {
+  isRefusedByUs(id: StreamId): boolean {
     return this.#streams.get(id)?.isRefused === true;
   }
 
   /** Closes a stream that the other end has rejected, and delays the next dial, which would be rejected too. */
-  onRefused(id: StreamId, reason: string): Effect[] {
+  onRefusedByPeer(id: StreamId, reason: string): Effect[] {
     const stream = this.#streams.get(id);
     if (stream !== undefined) this.#postponeRedial(stream);
     return this.close(id, reason);
@@ -213,7 +213,7 @@ export class PeerStreams {
   }
 
   /** Closes a stream only if it is incoming. An outgoing stream stays open, so that this end can read all frames. */
-  closeAccepted(id: StreamId, reason: string): Effect[] {
+  closeIfIncoming(id: StreamId, reason: string): Effect[] {
     return this.#streams.get(id)?.direction === "in" ? this.close(id, reason) : [];
   }
 
@@ -255,12 +255,12 @@ export class PeerStreams {
     return { effects: sendQueued(stream), caughtUp: hasCaughtUp ? stream.node : undefined };
   }
 
-  isLagging(node: NodeId): boolean {
+  hasSendQueueOverflowed(node: NodeId): boolean {
     return this.#readyStreamTo(node)?.lanes.isLagging === true;
   }
 
   /** Whether the last dial to this address got TCP's ECONNREFUSED, which suggests that no agent is listening. */
-  hasRefused(address: string): boolean {
+  foundNoListenerAt(address: string): boolean {
     return this.#addressesWithoutListener.has(address);
   }
 

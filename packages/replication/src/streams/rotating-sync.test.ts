@@ -17,7 +17,7 @@ function dialedAmong(members: number, isHurried: boolean): (NodeId | undefined)[
   const up = new Map(Array.from({ length: members }, (_, n) => [idOf(n + 1), { address: "b:1" } as Member]));
   return Array.from({ length: HALF_HOUR_S }, (_, second) => {
     const now: Now = { monotonicMs: second * 1000, wallMs: second * 1000 };
-    const effects = rotation.next(up, () => false, now);
+    const effects = rotation.rotateIfDue(up, () => false, now);
     for (const effect of effects) if (effect.kind === "close-stream") streams.onClosed(effect.stream);
     return effects.flatMap((effect) => (effect.kind === "open-stream" ? [effect.node] : []));
   }).flat();

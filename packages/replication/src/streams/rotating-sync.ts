@@ -37,7 +37,7 @@ export class RotatingSync {
    * Moves on to the next target if it is time. `keepsStreamTo` excludes members with a permanent stream. `slowdown`
    * multiplies the time between turns while the host is overloaded.
    */
-  next(
+  rotateIfDue(
     up: ReadonlyMap<NodeId, Member>,
     keepsStreamTo: (node: NodeId) => boolean,
     { monotonicMs }: Now,
@@ -70,6 +70,6 @@ export class RotatingSync {
   end(keepsStreamTo: (node: NodeId) => boolean): Effect[] {
     if (!this.#isUnderWay) return [];
     this.#isUnderWay = false;
-    return keepsStreamTo(this.#last) ? [] : this.#streams.release(this.#last);
+    return keepsStreamTo(this.#last) ? [] : this.#streams.disconnectOutgoing(this.#last);
   }
 }

@@ -27,7 +27,7 @@ export class SeedDialer {
   }
 
   /** Dials the next address if it is time. */
-  next(goneMembers: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
+  dialNextIfDue(goneMembers: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
     this.#lastMs ??= monotonicMs;
     if (isAlone && monotonicMs - this.#lastMs < this.#config.dialSeedEveryMs) return [];
     // The wait also restarts while members are reachable, so the first dial comes `dialSeedEveryMs` after losing them.

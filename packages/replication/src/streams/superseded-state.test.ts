@@ -19,17 +19,21 @@ describe("reports of a later start of this node", () => {
   test("supersede this process if the later one is still running after the delay", () => {
     const own = new SupersededState(self, config);
     const later = { boot: 200, address: "c:1" };
-    expect(own.onOutlived(later, true, now(0))).toEqual([]);
-    expect(own.onOutlived(later, true, now(config.supersededAfterMs - 1))).toEqual([]);
+    expect(own.onLaterProcessReported(later, true, now(0))).toEqual([]);
+    expect(own.onLaterProcessReported(later, true, now(config.supersededAfterMs - 1))).toEqual([]);
     expect(own.supersededBy).toBe(undefined);
-    expect(own.onOutlived(later, true, now(config.supersededAfterMs))).toEqual([{ kind: "doubled", ...later }]);
-    expect(own.onOutlived(later, true, now(LONG_MS))).toEqual([]); // The event is raised once.
+    expect(own.onLaterProcessReported(later, true, now(config.supersededAfterMs))).toEqual([
+      { kind: "doubled", ...later },
+    ]);
+    expect(own.onLaterProcessReported(later, true, now(LONG_MS))).toEqual([]); // The event is raised once.
     expect(own.supersededBy).toEqual(later);
   });
 
   test("make it restart with a higher boot number if the later one is gone", () => {
     const own = new SupersededState(self, config);
-    expect(own.onOutlived({ boot: 200, address: "c:1" }, false, now(0))).toEqual([{ kind: "outlived", boot: 200 }]);
+    expect(own.onLaterProcessReported({ boot: 200, address: "c:1" }, false, now(0))).toEqual([
+      { kind: "outlived", boot: 200 },
+    ]);
   });
 
   test("are ignored for this start, earlier starts, and starts in the future", () => {
@@ -37,7 +41,7 @@ describe("reports of a later start of this node", () => {
     const ahead = { boot: WALL_MS + config.membership.bootAheadMs + 1, address: "c:1" };
     for (const start of [self, { boot: 99, address: "c:1" }, { boot: 100, address: "a:1" }, ahead]) {
       for (const isThere of [true, false]) {
-        for (const atMs of [0, LONG_MS]) expect(own.onOutlived(start, isThere, now(atMs))).toEqual([]);
+        for (const atMs of [0, LONG_MS]) expect(own.onLaterProcessReported(start, isThere, now(atMs))).toEqual([]);
       }
     }
     expect(own.supersededBy).toBe(undefined);

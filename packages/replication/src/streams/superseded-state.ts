@@ -49,14 +49,14 @@ export class SupersededState {
    * Handles a direct stream from another process with this node's id. The stream proves that the process is running, so
    * a later one supersedes this one without delay, unless a member's report has already started the delay.
    */
-  onMet(other: ProcessStart, now: Now): AgentEvent[] {
+  onDuplicateConnected(other: ProcessStart, now: Now): AgentEvent[] {
     if (!this.isCredible(other, now)) return [];
     this.#firstToldMs ??= LONG_AGO_MS;
     return this.#supersedeIfDelayIsOver(other, this.#firstToldMs, now);
   }
 
   /** Handles a member's report of a later process. */
-  onOutlived(later: ProcessStart, isStillRunning: boolean, now: Now): AgentEvent[] {
+  onLaterProcessReported(later: ProcessStart, isStillRunning: boolean, now: Now): AgentEvent[] {
     if (!this.isCredible(later, now)) return [];
     // The `outlived` event makes the daemon restart this process with a boot number above `boot`.
     if (!isStillRunning) return [{ kind: "outlived", boot: later.boot }];

@@ -5,7 +5,7 @@ import { equal, equalStores, FAR, give, gone, made, rebuilt, row, type StoreCase
 
 /** Forgets deletions up to these versions at once, which a store normally does over time. */
 function forgetDeletions(database: DatabasePort, heads: Heads): void {
-  database.deletions.noteStable(heads, FAR, FAR);
+  database.deletions.startPurge(heads, FAR, FAR);
   const swept = database as DatabasePort & { maintain?: (keysMax: number) => boolean };
   while (swept.maintain?.(1000) === true);
 }
@@ -19,7 +19,7 @@ export const COPY_CASES: readonly StoreCase[] = [
       const removed = made(a, gone("k"), gone("m"));
       give(b, removed);
       for (const database of [a, b]) forgetDeletions(database, new Map([[a.origin, removed.version]]));
-      equal(a.deletions.forgotten(), new Map([[a.origin, removed.version]]), "what is forgotten");
+      equal(a.deletions.latestPurgedVersions(), new Map([[a.origin, removed.version]]), "what is forgotten");
       assert(a.deletions.horizon >= removed.hlc, "a horizon that covers the deletion");
       for (const [n, from] of [
         [3, a],
@@ -85,7 +85,11 @@ export const COPY_CASES: readonly StoreCase[] = [
       const upTo = (version: number): Heads => new Map([[a.origin, version]]);
       b.merges.finish(new Map([[a.origin, Ranges.of(1, 9)]]), { heads: upTo(5), horizon, settled: upTo(7) });
       const again = subject.reopen(b);
-      equal([...again.deletions.forgotten(), ...again.deletions.settled()], [...upTo(5), ...upTo(7)], "the versions");
+      equal(
+        [...again.deletions.latestPurgedVersions(), ...again.deletions.versionsHeldAtPurge()],
+        [...upTo(5), ...upTo(7)],
+        "the versions",
+      );
       assert(made(again, row("k", "2")).hlc > horizon, "a stamp above the horizon");
     },
   },
@@ -102,7 +106,7 @@ export const COPY_CASES: readonly StoreCase[] = [
       give(b, lost);
       equal(subject.rows(b), ["l=1"], "rows");
       forgetDeletions(b, stable);
-      equal([...b.deletions.forgotten()], [...stable], "what is forgotten");
+      equal([...b.deletions.latestPurgedVersions()], [...stable], "what is forgotten");
     },
   },
 ];

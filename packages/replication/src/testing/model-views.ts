@@ -189,7 +189,7 @@ export class Deletions implements DeletionsPort {
     this.#database = database;
   }
 
-  noteStable(heads: Heads, before: Hlc, _beforeIfMany: Hlc, settled = heads): void {
+  startPurge(heads: Heads, before: Hlc, _beforeIfMany: Hlc, settled = heads): void {
     this.#database.noteStable(heads, before);
     for (const [place, { text, origin, version, hlc }] of this.#database.places) {
       if (text !== undefined || hlc >= before || version > (heads.get(origin) ?? 0)) continue;
@@ -209,7 +209,7 @@ export class Deletions implements DeletionsPort {
   /** This store forgets only within `noteStable`. */
   pause(): void {}
 
-  forgotten(): Heads {
+  latestPurgedVersions(): Heads {
     return this.#database.forgotten;
   }
 
@@ -217,7 +217,7 @@ export class Deletions implements DeletionsPort {
     return this.#database.horizon;
   }
 
-  settled(): Heads {
+  versionsHeldAtPurge(): Heads {
     return this.#database.settled;
   }
 

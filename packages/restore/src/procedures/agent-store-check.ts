@@ -5,8 +5,8 @@
  * The agent is asked to read the store's generation, a number that each restore increases. The answer is not needed:
  * the agent first checks who owns the store, so the request fails if the owner is another fleet.
  */
-import { newestGeneration, type ObjectStore } from "@patina/checkpoint";
-import { checkGeneration, type RunningAgent } from "./running-agents.js";
+import { highestGenerationInUse, type ObjectStore } from "@patina/checkpoint";
+import { triggerGenerationCheck, type RunningAgent } from "./running-agents.js";
 
 /** If there is no agent to ask, the store is accepted. */
 export async function haveAgentCheckStore(
@@ -15,8 +15,8 @@ export async function haveAgentCheckStore(
   running: readonly RunningAgent[],
   isDryRun: boolean,
 ): Promise<void> {
-  const storeGeneration = await newestGeneration(objects, cluster);
+  const storeGeneration = await highestGenerationInUse(objects, cluster);
   // An agent that finds a newer generation than its own restarts, which a dry run must not cause.
   const agent = isDryRun ? running.find(({ generation }) => generation >= storeGeneration) : running[0];
-  if (agent !== undefined) await checkGeneration(agent);
+  if (agent !== undefined) await triggerGenerationCheck(agent);
 }

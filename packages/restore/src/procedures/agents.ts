@@ -14,9 +14,9 @@ import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, type FleetAgent, mapLimited, isUnreachable } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import { quarantineOf } from "./local-agents.js";
+import { quarantinedDataDirOf } from "./local-agents.js";
 import type { RestoreCluster, RestorePlan, RestoredAgent } from "./request.js";
-import { namesOf, describeAgent, checkGeneration, ANSWER_WITHIN_MS } from "./running-agents.js";
+import { namesOf, describeAgent, triggerGenerationCheck, ANSWER_WITHIN_MS } from "./running-agents.js";
 
 /** An agent gets this long to restart, plus the time to download the checkpoint at `BYTES_PER_MS_MIN`. */
 const RESTART_WITHIN_MS = 300_000;
@@ -68,7 +68,7 @@ export async function switchAgentsToGeneration(
   return agents.map((agent) => ({
     agent: agent.name,
     state: states.get(agent) === READY ? "begun anew" : "unreachable",
-    quarantine: quarantineOf(agent, plan.generation),
+    quarantine: quarantinedDataDirOf(agent, plan.generation),
   }));
 }
 
@@ -80,7 +80,7 @@ async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan):
     const runningAgent = await describeAgent(agent, cluster);
     if (runningAgent === undefined) return undefined;
     if (runningAgent.generation < generation) {
-      if ((await checkGeneration(agent)) >= generation) return RESTARTING;
+      if ((await triggerGenerationCheck(agent)) >= generation) return RESTARTING;
       return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
     }
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });

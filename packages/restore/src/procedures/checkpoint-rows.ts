@@ -7,7 +7,7 @@
  */
 import { tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
 import {
-  includes,
+  hasAllWritesOf,
   isUnreadable,
   type Manifest,
   type ObjectStore,
@@ -15,8 +15,8 @@ import {
 } from "@patina/checkpoint";
 import { parseSchema, type Select, selectIn } from "@patina/database";
 import { mapLimited } from "@patina/operator";
-import { testRestorePrefix } from "./checkpoint-store.js";
-import { recordsAtAgent, type ReplicaRecords, tipsBeyond } from "./replica-records.js";
+import { prepareTempDirPrefix } from "./checkpoint-store.js";
+import { recordsAtAgent, type ReplicaRecords, latestCheckpointsAheadOf } from "./replica-records.js";
 import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
@@ -53,14 +53,14 @@ export async function addLatestCheckpoint(
 
     // Before downloading any data, find the latest checkpoints ("tips") that have new writes. There are several if
     // both sides of a network partition took backups, each on its own branch.
-    const tipsWithNewWrites = await tipsBeyond(objects, cluster, routerTransactions);
+    const tipsWithNewWrites = await latestCheckpointsAheadOf(objects, cluster, routerTransactions);
     if (tipsWithNewWrites.length === 0) return { checkpointTables, damage };
     for (const { schema } of tipsWithNewWrites) {
       for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
     }
 
     // Restore the latest checkpoints into a temporary database, and copy its rows.
-    const request = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
+    const request = { objects, cluster, which: "latest", prefix: prepareTempDirPrefix(), revoked, say };
     await withRestoredState({ ...request, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
       // If the latest checkpoint is damaged, an older checkpoint is restored instead, so check again for new writes.
       // Copying a checkpoint without new writes would only bring back rows that the routers have since deleted.
@@ -84,5 +84,5 @@ function hasNewWrites(checkpoint: Manifest, storeGeneration: number, routers: re
   // The checkpoint with which a restore starts a generation has a special value in place of the generation's number.
   const isWrittenByRestore = checkpoint.generation === INITIAL_CHECKPOINT_GENERATION;
   const isInStoreGeneration = isWrittenByRestore || checkpoint.generation === storeGeneration;
-  return isInStoreGeneration && !routers.some((router) => includes(router, checkpoint));
+  return isInStoreGeneration && !routers.some((router) => hasAllWritesOf(router, checkpoint));
 }

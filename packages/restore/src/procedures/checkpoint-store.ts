@@ -6,21 +6,21 @@
 import { existsSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
-import { foreignStore, guardWrites, type ObjectStore } from "@patina/checkpoint";
+import { foreignStoreError, guardWrites, type ObjectStore } from "@patina/checkpoint";
 
 /**
  * Wraps a store so that every write fails, because it may belong to another fleet. That includes the pin that normally
  * protects a checkpoint from pruning during a restore.
  */
 export function readOnly(objects: ObjectStore, cluster: string): ObjectStore {
-  return guardWrites(objects, async () => Promise.reject(foreignStore(objects, cluster)));
+  return guardWrites(objects, async () => Promise.reject(foreignStoreError(objects, cluster)));
 }
 
 /**
  * Returns the path prefix for this process's temporary restore directories; set `TMPDIR` to use another disk. It also
  * deletes the directories of killed commands, which may contain whole databases.
  */
-export function testRestorePrefix(): string {
+export function prepareTempDirPrefix(): string {
   // Without Linux's /proc, there is no safe way to tell which directories are abandoned, so none is deleted.
   if (!existsSync("/proc/self/ns/pid")) return join(tmpdir(), "patina-restore-");
   // The name includes the host and the PID namespace, because a process id means nothing to another host or container

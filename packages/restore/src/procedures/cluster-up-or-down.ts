@@ -6,7 +6,7 @@
 import { AppError } from "@patina/base";
 import { entryAgentOf, outOfReach } from "@patina/operator";
 import type { RestoreCluster } from "./request.js";
-import { answersRouters } from "./routers.js";
+import { isReachableFromRouter } from "./routers.js";
 import { type RunningAgent, namesOf } from "./running-agents.js";
 
 export function assertClusterIsUp({ fleet, cluster }: RestoreCluster, running: readonly RunningAgent[]): void {
@@ -25,7 +25,7 @@ export async function assertClusterIsDown(
   if (running.length > 0) throw stillRunningError(cluster, running);
   const tunnelAgent = entryAgentOf(fleet);
   // The routers (global index servers) may reach agents that this host cannot.
-  const respondsToRouters = await answersRouters(fleet, cluster);
+  const respondsToRouters = await isReachableFromRouter(fleet, cluster);
   if (respondsToRouters === true) throw stillRunningError(cluster, running);
   // Behind a tunnel, silence does not prove that the cluster is down, so a router has to confirm it.
   const couldAskNoRouter = respondsToRouters === undefined;

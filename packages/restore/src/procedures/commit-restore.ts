@@ -1,15 +1,15 @@
 /**
- * Builds the database from which a restored cluster will start (its type is `Opening`), has the operator confirm the
+ * Builds the database from which a restored cluster will start (its type is `InitialDatabase`), has the operator confirm the
  * plan, and commits the restore. The database has the backup's data, but preserves the running agents' current API
  * tokens and worker drains. A rebuild of the global app index also preserves the user's tables.
  */
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { openNextGeneration } from "./generations.js";
-import { withOpening, type Opening } from "./opening.js";
+import { withInitialDatabase, type InitialDatabase } from "./opening.js";
 import { planOf } from "./plan.js";
 import type { RestorePlan, RestoreCluster } from "./request.js";
-import { type RunningAgent, askAgents } from "./running-agents.js";
-import { storeOpening } from "./store-opening.js";
+import { type RunningAgent, findRunningAgents } from "./running-agents.js";
+import { uploadInitialDatabase } from "./store-opening.js";
 
 /** The result of the first build: the final plan, or the agents' newer state if the database must be built again. */
 type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonly RunningAgent[] };
@@ -18,7 +18,7 @@ type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonl
  * Builds the database, commits the restore, and returns its plan. A dry run neither asks the operator nor commits.
  * `generation` is the cluster's next generation, a number that each restore increases.
  */
-export async function buildAndOpen(
+export async function buildAndCommit(
   restore: RestoreCluster,
   objects: ObjectStore,
   running: readonly RunningAgent[],
@@ -34,23 +34,28 @@ export async function buildAndOpen(
   // the checkpoint that the operator has confirmed.
   const storeWithFixedList = withManifestCache(objects, cluster);
 
-  const first = await withOpening<FirstBuild>(restore, storeWithFixedList, { running, generation }, async (opening) => {
-    const plan = await planOf(restore, opening, running, generation);
-    if (restore.isDryRun === true) return { plan };
-    await restore.confirm?.(plan);
-    // Somebody may have revoked a token while the operator was reading the plan, and the built database would make that
-    // token valid again. So fetch the agents' state again, and rebuild if the preserved data has changed.
-    const runningNow = running.length > 0 ? await askAgents(fleet, cluster) : running;
-    const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
-    if (isOutdated) return { retryWith: runningNow };
-    await commit(restore, objects, opening, plan);
-    return { plan };
-  });
+  const first = await withInitialDatabase<FirstBuild>(
+    restore,
+    storeWithFixedList,
+    { running, generation },
+    async (opening) => {
+      const plan = await planOf(restore, opening, running, generation);
+      if (restore.isDryRun === true) return { plan };
+      await restore.confirm?.(plan);
+      // Somebody may have revoked a token while the operator was reading the plan, and the built database would make that
+      // token valid again. So fetch the agents' state again, and rebuild if the preserved data has changed.
+      const runningNow = running.length > 0 ? await findRunningAgents(fleet, cluster) : running;
+      const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
+      if (isOutdated) return { retryWith: runningNow };
+      await commit(restore, objects, opening, plan);
+      return { plan };
+    },
+  );
   if ("plan" in first) return first.plan;
 
   // The second build is committed without another confirmation.
   say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return withOpening(restore, storeWithFixedList, { running: first.retryWith, generation }, async (opening) => {
+  return withInitialDatabase(restore, storeWithFixedList, { running: first.retryWith, generation }, async (opening) => {
     const plan = await planOf(restore, opening, first.retryWith, generation);
     await commit(restore, objects, opening, plan);
     return plan;
@@ -64,13 +69,13 @@ export async function buildAndOpen(
 async function commit(
   restore: RestoreCluster,
   objects: ObjectStore,
-  opening: Opening,
+  opening: InitialDatabase,
   plan: RestorePlan,
 ): Promise<void> {
   const { say } = restore;
   const { generation } = plan;
   say(`storing it in ${objects.url}`);
-  const manifest = await storeOpening(objects, opening);
+  const manifest = await uploadInitialDatabase(objects, opening);
   say(`opening generation ${generation}`);
   restore.onStage?.("opening", generation);
   await openNextGeneration(restore, objects, manifest, plan);

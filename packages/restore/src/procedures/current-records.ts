@@ -7,10 +7,10 @@
  * so a source with a lower number has missed a restore, and is ignored.
  */
 import { withRestoredState } from "@patina/backup";
-import { type ObjectStore, newestGeneration, isUnreadable } from "@patina/checkpoint";
+import { type ObjectStore, highestGenerationInUse, isUnreadable } from "@patina/checkpoint";
 import { mapLimited } from "@patina/operator";
-import { testRestorePrefix } from "./checkpoint-store.js";
-import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, tipsBeyond } from "./replica-records.js";
+import { prepareTempDirPrefix } from "./checkpoint-store.js";
+import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, latestCheckpointsAheadOf } from "./replica-records.js";
 import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
@@ -21,7 +21,7 @@ export async function currentRecords(
   running: readonly RunningAgent[],
   restored: string,
 ): Promise<ReplicaRecords[]> {
-  const storeGeneration = await newestGeneration(objects, cluster);
+  const storeGeneration = await highestGenerationInUse(objects, cluster);
   const newest = Math.max(storeGeneration, ...running.map(({ generation }) => generation));
   // Agents with the same digest have the same records, so only one of them is read.
   const agentUrlByDigest = new Map(
@@ -34,8 +34,8 @@ export async function currentRecords(
   if (from === "latest" && otherFleetStore === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {
     // Skip the download unless one of the latest checkpoints ("tips") has writes beyond the agents'.
-    if ((await tipsBeyond(objects, cluster, replicas)).length === 0) return replicas;
-    const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
+    if ((await latestCheckpointsAheadOf(objects, cluster, replicas)).length === 0) return replicas;
+    const latest = { objects, cluster, which: "latest", prefix: prepareTempDirPrefix() };
     replicas.push(...(await withRestoredState(latest, ({ database }) => recordsInDatabase(database))));
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;

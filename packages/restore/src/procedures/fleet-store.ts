@@ -8,10 +8,10 @@ import { AppError } from "@patina/base";
 import { readIncomingMove, readMoveMarker, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, isSameStore } from "@patina/operator";
 import { readOnly } from "./checkpoint-store.js";
-import { refuseForeignStore } from "./preconditions.js";
+import { claimStoreOrThrow } from "./preconditions.js";
 import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
-import { refuseOtherStore } from "./same-store.js";
+import { assertAgentsUseStore } from "./same-store.js";
 
 /**
  * Describes a command that adds or deletes checkpoints, and so must prove that the store belongs to its fleet. The
@@ -42,12 +42,12 @@ export async function openFleetStore(
   const isRealRestore = work === "restore" && !isDryRun;
 
   // Check that the running agents use this store. Otherwise they would never see the restore.
-  if (isRealRestore) await refuseOtherStore({ cluster, claimant }, objects, running);
+  if (isRealRestore) await assertAgentsUseStore({ cluster, claimant }, objects, running);
 
   // Check that this fleet owns the store. The check also records the owner in the store, unless `isDryRun` is set. A
   // prune may lack the permission for that write, so it sets `isDryRun` here too.
   const mayRecordOwner = isRealRestore;
-  await refuseForeignStore({ cluster, claimant, isDryRun: !mayRecordOwner }, objects, running);
+  await claimStoreOrThrow({ cluster, claimant, isDryRun: !mayRecordOwner }, objects, running);
   return objects;
 }
 

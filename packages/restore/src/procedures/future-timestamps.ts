@@ -4,11 +4,11 @@
  * present. This file also rejects a restore to a time that lies in the future.
  */
 import { PatinaClient } from "@patina/api/client";
-import { isAhead, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
+import { isFutureTimestamp, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 import { AppError, messageOf, type RowWrite } from "@patina/base";
 import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { deletionsBeatenIn, restampImage } from "@patina/database";
+import { deletionsLostToFutureRowsIn, restampImage } from "@patina/database";
 import { mapLimited } from "@patina/operator";
 import { newNodeId, systemNow } from "@patina/system";
 import type { RunningAgent } from "./running-agents.js";
@@ -33,7 +33,7 @@ export async function presentMs(objects: ObjectStore): Promise<number> {
  * Throws `bad-request` for a future time. It would select the latest checkpoint, which contains the very mistake that
  * the operator wants to revert.
  */
-export async function refuseFutureTime(objects: ObjectStore, which: string | undefined): Promise<void> {
+export async function assertTimeNotInFuture(objects: ObjectStore, which: string | undefined): Promise<void> {
   const atMs = which === undefined ? undefined : await timeOf(objects, which);
   if (atMs === undefined) return;
   const nowMs = await presentMs(objects);
@@ -80,20 +80,20 @@ async function hasFutureTimestamps(agent: RunningAgent, nowMs: number): Promise<
     .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
     .catch(() => undefined);
   const hlc = answer?.rows[0]?.[0];
-  return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs);
+  return typeof hlc === "string" && isFutureTimestamp(BigInt(hlc), nowMs);
 }
 
 /**
  * Lowers the future timestamps in `database`, which was restored with the options `restore`. Returns false if it has
  * none.
  */
-export async function bringToPresent(
+export async function lowerFutureTimestamps(
   restore: RestoreState,
   { database, branches }: { readonly database: string; readonly branches: readonly Chain[] },
   nowMs: number,
 ): Promise<boolean> {
   // The last checkpoint of a chain (its tip) records the highest timestamp in the data as `hlc`.
-  if (!branches.some((chain) => isAhead(BigInt(tipOf(chain).hlc), nowMs))) return false;
+  if (!branches.some((chain) => isFutureTimestamp(BigInt(tipOf(chain).hlc), nowMs))) return false;
   restore.say?.("the data has timestamps from the future, which are lowered to the present");
   const deletions = await overriddenDeletions(restore, database, nowMs);
   for (const { table, values } of deletions)
@@ -112,7 +112,9 @@ export async function bringToPresent(
 async function overriddenDeletions(restore: RestoreState, database: string, nowMs: number): Promise<RowWrite[]> {
   try {
     const withoutFuture = { ...restore, stampsUntilMs: nowMs, say: () => undefined };
-    return await withRestoredState(withoutFuture, (state) => deletionsBeatenIn(database, state.database, nowMs));
+    return await withRestoredState(withoutFuture, (state) =>
+      deletionsLostToFutureRowsIn(database, state.database, nowMs),
+    );
   } catch (thrown) {
     // This search is optional, so an unusable checkpoint or a full disk does not stop the restore.
     if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$/.test(thrown.code))) throw thrown;

@@ -3,15 +3,15 @@
  * means writing its record to the object store, and this single write commits the restore. The record also contains the
  * request and the plan, so that a second run of an interrupted command can resume instead of restoring again.
  */
-import { floorOf } from "@patina/backup";
+import { timestampFloorOf } from "@patina/backup";
 import { messageOf } from "@patina/base";
 import {
   finishedKey,
   isUnreadable,
-  latestGeneration,
+  readLatestGenerationRecord,
   listCheckpoints,
   type Manifest,
-  newestGeneration,
+  highestGenerationInUse,
   type ObjectStore,
   openGeneration,
 } from "@patina/checkpoint";
@@ -44,7 +44,7 @@ export async function nextGeneration(
   running: readonly RunningAgent[],
 ): Promise<number> {
   const knownGenerations = [
-    await newestGeneration(objects, restore.cluster),
+    await highestGenerationInUse(objects, restore.cluster),
     await publishedGeneration(restore, objects),
   ];
   return Math.max(1, ...knownGenerations, ...running.map(({ generation }) => generation)) + 1;
@@ -108,7 +108,7 @@ export async function openNextGeneration(
     reason: requester?.reason ?? reason,
     manifestId: opening.id,
     // All writes of the new generation must have timestamps above this floor.
-    floor: String(floorOf(opening, atMs)),
+    floor: String(timestampFloorOf(opening, atMs)),
     atMs,
     by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
@@ -122,7 +122,7 @@ export async function openNextGeneration(
  */
 export async function interruptedPlan(restore: RestoreCluster, objects: ObjectStore): Promise<RestorePlan | undefined> {
   try {
-    const opened = await latestGeneration(objects, restore.cluster);
+    const opened = await readLatestGenerationRecord(objects, restore.cluster);
     if (opened?.resume === undefined || (await objects.now()) - opened.atMs > RESUMED_WITHIN_MS) return undefined;
     const { data: earlierRun } = resumeSchema.safeParse(JSON.parse(opened.resume));
     if (earlierRun?.request !== requestIdentity(restore)) return undefined;

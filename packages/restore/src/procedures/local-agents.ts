@@ -18,7 +18,10 @@ const CONTROL_WITHIN_MS = 3000;
  * Throws `data-dir-not-empty` or `data-dir-in-use` if a stopped agent's directory must not be replaced. `running` has
  * the URLs of the agents that respond, which are not checked.
  */
-export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, running: ReadonlySet<string>): void {
+export function assertLocalDataReplaceable(
+  { fleet, cluster, mode }: RestoreCluster,
+  running: ReadonlySet<string>,
+): void {
   for (const { api, node_dir: dir } of agentsOfCluster(fleet, cluster)) {
     if (dir === undefined || !existsSync(dir) || running.has(api)) continue;
     // The mode `restore` requires an empty directory, whereas `replace` allows existing data to be moved aside.
@@ -69,7 +72,7 @@ export async function startLocalAgents(
  * Returns the path to which a restore has moved the agent's old data, or null if this host has no such directory.
  * `generation` is the restore's sequence number.
  */
-export function quarantineOf({ node_dir: dir }: FleetAgent, generation: number): string | null {
+export function quarantinedDataDirOf({ node_dir: dir }: FleetAgent, generation: number): string | null {
   const path = dir === undefined ? undefined : `${dir}.${quarantineName(generation)}`;
   return path !== undefined && existsSync(path) ? path : null;
 }

@@ -20,7 +20,7 @@ import { type RestoredData, withCheckpointData, withRebuiltIndex } from "./resto
 import { type RunningAgent, runningNodes } from "./running-agents.js";
 import { mergeEvents, mergeOrders, validTokens } from "./tokens.js";
 
-export interface Opening extends RestoredData {
+export interface InitialDatabase extends RestoredData {
   /** The checkpoint in the fleet's own store that the opening builds on, if any. */
   readonly parent: Manifest | undefined;
   /** The writer id under which the restore added its own writes. */
@@ -33,11 +33,11 @@ export interface Opening extends RestoredData {
  * Builds the opening in a temporary directory, passes the opening to `use`, and returns the result. The cluster is not
  * changed. `generation` is the sequence number of this restore.
  */
-export async function withOpening<T>(
+export async function withInitialDatabase<T>(
   restore: RestoreCluster,
   objects: ObjectStore,
   { running, generation }: { readonly running: readonly RunningAgent[]; readonly generation: number },
-  use: (opening: Opening) => Promise<T>,
+  use: (opening: InitialDatabase) => Promise<T>,
 ): Promise<T> {
   const completeAndUse = async (data: RestoredData): Promise<T> =>
     use(await completeOpening(restore, objects, running, generation, data));
@@ -53,7 +53,7 @@ async function completeOpening(
   running: readonly RunningAgent[],
   generation: number,
   data: RestoredData,
-): Promise<Opening> {
+): Promise<InitialDatabase> {
   const isFromOtherFleet = restore.source !== undefined;
   // Read today's tokens, orders and events from the running agents and the latest checkpoints. `current` has one entry
   // for each source that could be read.

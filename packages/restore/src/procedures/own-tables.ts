@@ -4,9 +4,9 @@
  * from two sources: the latest backup (checkpoint), and the running global agents (routers).
  */
 import { PatinaClient } from "@patina/api/client";
-import { revokedSince } from "@patina/backup";
+import { revocationTimesByNode } from "@patina/backup";
 import { AppError, asAppError } from "@patina/base";
-import { newestGeneration, type ObjectStore } from "@patina/checkpoint";
+import { highestGenerationInUse, type ObjectStore } from "@patina/checkpoint";
 import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select } from "@patina/database";
 import { INDEX_TABLES } from "@patina/placement";
 import { newNodeId } from "@patina/system";
@@ -26,7 +26,7 @@ export async function createWithOwnTables(
   const { cluster } = restore;
   const usable = await findUsableRouters(running, cluster);
   // Each restore increases the generation. If the store is at 4 and the routers are at 3, they have missed a restore.
-  const storeGeneration = await newestGeneration(objects, cluster);
+  const storeGeneration = await highestGenerationInUse(objects, cluster);
   const target = new NewDatabase(path, cluster); // The file is not created yet.
 
   // 1. Copy the checkpoint's rows, if it has writes that the routers lack. A damaged checkpoint does not stop the
@@ -63,7 +63,7 @@ function summarize(path: string, checkpointTables: ReadonlySet<string>, damage: 
  */
 async function findUsableRouters(running: readonly RunningAgent[], cluster: string): Promise<UsableRouters> {
   const revoked = await revokedHostsOf(running, cluster);
-  const revokedNodes = revokedSince(revoked);
+  const revokedNodes = revocationTimesByNode(revoked);
   const trusted = running.filter(({ node }) => !revokedNodes.has(node));
   const routerGeneration = Math.max(0, ...trusted.map(({ generation }) => generation));
   const newestRouters = trusted.filter(({ generation }) => generation === routerGeneration);

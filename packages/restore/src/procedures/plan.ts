@@ -1,14 +1,14 @@
 /**
  * Builds the plan that an operator sees before confirming a restore, or in a dry run. The plan names the checkpoint,
  * says how old it is, and gives the number of rows that each table will have and that will be reverted. The rows are
- * counted in the restored database itself, which has already been built on the workstation (the `Opening`).
+ * counted in the restored database itself, which has already been built on the workstation (the `InitialDatabase`).
  */
 import { PatinaClient } from "@patina/api/client";
 import { tipOf } from "@patina/backup";
 import { INITIAL_CHECKPOINT_GENERATION, type Chain } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { describeImage, parseSchema, quoteName } from "@patina/database";
-import type { Opening } from "./opening.js";
+import type { InitialDatabase } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 import { schemaNotes } from "./schema-files.js";
@@ -23,7 +23,7 @@ const COUNTING_MAX = 4;
 
 export async function planOf(
   { cluster }: RestoreCluster,
-  { database, branches, damaged, refused, parent, atMs, ownTables }: Opening,
+  { database, branches, damaged, refused, parent, atMs, ownTables }: InitialDatabase,
   running: readonly RunningAgent[],
   generation: number,
 ): Promise<RestorePlan> {

@@ -2,10 +2,10 @@
  * Two checks that keep an operator from restoring the wrong target. The object store must belong to this fleet, and the
  * cluster must be up or down, as the request expects.
  */
-import { type ObjectStore, checkOwnership, claimStore, foreignStore } from "@patina/checkpoint";
+import { type ObjectStore, checkOwnership, claimStore, foreignStoreError } from "@patina/checkpoint";
 import { haveAgentCheckStore } from "./agent-store-check.js";
 import { assertClusterIsDown, assertClusterIsUp } from "./cluster-up-or-down.js";
-import { refuseLocalData } from "./local-agents.js";
+import { assertLocalDataReplaceable } from "./local-agents.js";
 import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
@@ -13,7 +13,7 @@ import type { RunningAgent } from "./running-agents.js";
  * Throws `store-foreign` if the store's backups seem to be another fleet's. A store identifies its owner by CAs and
  * node ids. `claimant` has the CAs (`authorities`) and node ids from the operator's files.
  */
-export async function refuseForeignStore(
+export async function claimStoreOrThrow(
   { cluster, claimant, isDryRun }: Pick<RestoreCluster, "cluster" | "claimant" | "isDryRun">,
   objects: ObjectStore,
   running: readonly RunningAgent[],
@@ -24,11 +24,11 @@ export async function refuseForeignStore(
   const verdict = await check(objects, cluster, evidence);
   if (verdict === "own") return;
   // The store has no record of its owner, and its backups contain no writes of this fleet's nodes.
-  if (verdict === "unproven") throw foreignStore(objects, cluster);
+  if (verdict === "unproven") throw foreignStoreError(objects, cluster);
 
   // The verdict is `foreign`: the evidence does not match the recorded owner. If it included a CA, that is conclusive.
   const operatorHasCa = claimant.authorities.length > 0;
-  if (operatorHasCa) throw foreignStore(objects, cluster);
+  if (operatorHasCa) throw foreignStoreError(objects, cluster);
   // An operator who has only an API token has no CA, and can get `foreign` for the right store. A running agent
   // therefore repeats the check. This call throws if the agent rejects the store too.
   await haveAgentCheckStore(objects, cluster, running, isDryRun === true);
@@ -51,5 +51,5 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
   if (restore.isDryRun === true) return;
   if (restore.mode === "restore") await assertClusterIsDown(restore, running);
   // Throws if a stopped agent on this host has a data directory that must not be replaced.
-  refuseLocalData(restore, new Set(running.map(({ api }) => api)));
+  assertLocalDataReplaceable(restore, new Set(running.map(({ api }) => api)));
 }

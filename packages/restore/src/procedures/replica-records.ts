@@ -8,7 +8,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { tipOf, type RevokedHost, revokedHostsIn } from "@patina/backup";
 import { type RowWrite, asAppError, Ranges } from "@patina/base";
-import { type ObjectStore, type Manifest, ChainSearch, includes } from "@patina/checkpoint";
+import { type ObjectStore, type Manifest, ChainSearch, hasAllWritesOf } from "@patina/checkpoint";
 import { TOKENS, ORDERS, queryImage, EVENT_ROWS, HOST_REVOCATIONS } from "@patina/database";
 import { mapLimited } from "@patina/operator";
 import type { RunningAgent } from "./running-agents.js";
@@ -88,14 +88,14 @@ function parseRecords(origins: Rows, rows: Rows): ReplicaRecords {
  * Returns the last checkpoint of each branch in the store, unless one of the replicas already has all its writes.
  * Backups branch if both sides of a network partition take checkpoints, for example. Throws if they cannot be read.
  */
-export async function tipsBeyond(
+export async function latestCheckpointsAheadOf(
   objects: ObjectStore,
   cluster: string,
   replicas: readonly ReplicaRecords[],
 ): Promise<Manifest[]> {
   const search = await ChainSearch.from(objects, cluster, "latest");
   const branches = (await search.next()) ?? [];
-  return branches.map(tipOf).filter((tip) => !replicas.some((replica) => includes(replica, tip)));
+  return branches.map(tipOf).filter((tip) => !replicas.some((replica) => hasAllWritesOf(replica, tip)));
 }
 
 /** The hosts of `cluster` that any of these agents knows to be revoked. */

@@ -6,19 +6,19 @@
  * such as "generation 4 starts from this checkpoint", which "opens" that generation. Before that write, nothing has
  * changed. After it, every agent restores itself, even if this command is killed.
  */
-import { keepRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { backUpAndRecreateRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
 import { switchAgentsToGeneration } from "./agents.js";
-import { buildAndOpen } from "./commit-restore.js";
+import { buildAndCommit } from "./commit-restore.js";
 import { openFleetStore } from "./fleet-store.js";
-import { presentMs, refuseFutureTime, checkpointIfAhead } from "./future-timestamps.js";
+import { presentMs, assertTimeNotInFuture, checkpointIfAhead } from "./future-timestamps.js";
 import { interruptedPlan, markFinished, nextGeneration } from "./generations.js";
 import { startLocalAgents } from "./local-agents.js";
 import { assertClusterState } from "./preconditions.js";
 import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
 import { waitForRouters } from "./routers.js";
-import { askAgents, type RunningAgent } from "./running-agents.js";
+import { findRunningAgents, type RunningAgent } from "./running-agents.js";
 
 /**
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
@@ -28,10 +28,10 @@ import { askAgents, type RunningAgent } from "./running-agents.js";
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;
   say(`asking the agents of ${cluster}`);
-  const running = await askAgents(fleet, cluster);
+  const running = await findRunningAgents(fleet, cluster);
   const objects = await openFleetStore(fleet, cluster, { change: { work: "restore", claimant, running, isDryRun } });
 
-  await refuseFutureTime(objects, restore.from);
+  await assertTimeNotInFuture(objects, restore.from);
 
   // If an earlier run was interrupted after its commit, this run only finishes that plan.
   const earlierPlan = await interruptedPlan(restore, objects);
@@ -45,7 +45,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 
   // Make a spare copy of the record that opened the generation. If it were lost, the next agent to start would load
   // the data from before the restore.
-  await keepRecords(objects, cluster);
+  await backUpAndRecreateRecords(objects, cluster);
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
   const agents = await switchAgentsToGeneration(restore, plan, launched);
@@ -72,7 +72,7 @@ async function planAndCommit(
   // that case, ask them for a fresh one first.
   if (wantsOwnLatest && !isDryRun) await checkpointIfAhead(running, await presentMs(objects), say);
   say("building and checking the new state on this host");
-  return buildAndOpen(restore, objects, running, generation);
+  return buildAndCommit(restore, objects, running, generation);
 }
 
 /**

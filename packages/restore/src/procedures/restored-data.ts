@@ -9,9 +9,9 @@ import { AppError } from "@patina/base";
 import { type Chain, type Damaged, DATABASE_FILE, type ObjectStore } from "@patina/checkpoint";
 import { restampImage } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
+import { readOnly, prepareTempDirPrefix } from "./checkpoint-store.js";
 import { freshIndex } from "./fresh-index.js";
-import { bringToPresent, presentMs } from "./future-timestamps.js";
+import { lowerFutureTimestamps, presentMs } from "./future-timestamps.js";
 import { createWithOwnTables } from "./own-tables.js";
 import { revokedHostsOf } from "./replica-records.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
@@ -42,7 +42,7 @@ export async function withCheckpointData<T>(
   running: readonly RunningAgent[],
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
-  const tempDirPrefix = testRestorePrefix(); // Real restores use the same temporary location as test restores.
+  const tempDirPrefix = prepareTempDirPrefix(); // Real restores use the same temporary location as test restores.
   const objects = otherFleet === undefined ? fleetStore : readOnly(otherFleet, cluster);
   // If this callback returns, an older checkpoint replaces the damaged one. A rollback forbids that, so it throws.
   const onDamaged = ({ checkpoint, reason }: Damaged): void => {
@@ -55,7 +55,7 @@ export async function withCheckpointData<T>(
   const revoked = await revokedHostsOf(running, cluster);
   const request = { objects, cluster, which, prefix: tempDirPrefix, revoked, say };
   return withRestoredState({ ...request, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) => {
-    const isRestamped = await bringToPresent(request, state, await presentMs(fleetStore));
+    const isRestamped = await lowerFutureTimestamps(request, state, await presentMs(fleetStore));
     return use({ ...state, isRestamped });
   });
 }
@@ -67,7 +67,7 @@ export async function withRebuiltIndex<T>(
   running: readonly RunningAgent[],
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
-  const dir = await mkdtemp(testRestorePrefix());
+  const dir = await mkdtemp(prepareTempDirPrefix());
   try {
     const database = join(dir, DATABASE_FILE);
     const ownTables = await createWithOwnTables(database, restore, fleetStore, running);

@@ -8,7 +8,7 @@ import { hasCheckpoints, type KeyRing, type ObjectStore, openObjectStore } from 
 import { type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { type RunningHost, surveyFleet } from "../store/survey.js";
 import { namedStore } from "./fleet-store.js";
-import { whyOtherStore } from "./same-store.js";
+import { probeForStoreMismatch } from "./same-store.js";
 
 /** The fleet to which the key file probably belongs. */
 export interface KeyOwner {
@@ -27,7 +27,7 @@ export function storesOf(fleet: Fleet): string[] {
 }
 
 /** Throws `store-differs` if `storeToRotate` is empty, or if the key is this fleet's and the store is not. */
-export async function refuseUnusedStore(
+export async function assertRightStoreToRotate(
   storeToRotate: ObjectStore,
   ring: KeyRing,
   { fleet, isCertain }: KeyOwner,
@@ -45,13 +45,13 @@ export async function refuseUnusedStore(
   if (!isThisFleetsKey) return;
   await refuseEmptyStore(storeToRotate, UNCHANGED);
 
-  // The fleet's files do not list this URL, but it may be an alias for the fleet's store. `whyOtherStore` tests that
+  // The fleet's files do not list this URL, but it may be an alias for the fleet's store. `probeForStoreMismatch` tests that
   // with one agent for each store, and returns undefined if it finds a match. Without an agent, the URL is rejected.
   const holderByStore = new Map(keyHolders.map((it) => [it.store ?? "", it]));
   const objections =
     keyHolders.length === 0
       ? [`its directory names ${stores.join(", ") || "no store"}, and no agent shows that this is the same`]
-      : await whyOtherStore(storeToRotate, holderByStore);
+      : await probeForStoreMismatch(storeToRotate, holderByStore);
   if (objections === undefined) return;
   throw new AppError(
     "store-differs",

@@ -42,7 +42,7 @@ export async function regionsAt(router: PatinaClient): Promise<readonly KnownReg
  * Whether a router can query the region, or undefined if no router responds. The region may be running even though a
  * tunnel, a firewall or an outdated host list hides its agents from the operator.
  */
-export async function answersRouters(fleet: Fleet, region: string): Promise<boolean | undefined> {
+export async function isReachableFromRouter(fleet: Fleet, region: string): Promise<boolean | undefined> {
   let router: PatinaClient | undefined;
   try {
     router = await findRouter(fleet);

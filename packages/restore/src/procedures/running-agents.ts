@@ -27,7 +27,7 @@ const CHECK_WITHIN_MS = 30_000;
 const NAMED_MAX = 5;
 
 /** Returns the cluster's running agents. Throws if an agent rejects the operator's credential. */
-export async function askAgents(fleet: Fleet, cluster: string): Promise<RunningAgent[]> {
+export async function findRunningAgents(fleet: Fleet, cluster: string): Promise<RunningAgent[]> {
   const responses = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => describeAgent(agent, cluster));
   return responses.filter((agent) => agent !== undefined);
 }
@@ -81,7 +81,7 @@ export async function runningNodes(running: readonly RunningAgent[]): Promise<Se
  * Makes the agent read the newest generation in its store, and returns that number. The agent restarts if it is in an
  * older generation.
  */
-export async function checkGeneration({ api }: FleetAgent): Promise<number> {
+export async function triggerGenerationCheck({ api }: FleetAgent): Promise<number> {
   const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
   return (await client.call(API.checkGeneration)).generation ?? 0;
 }

@@ -7,7 +7,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
-import { foreignStore, type ObjectStore, checkOwnership } from "@patina/checkpoint";
+import { foreignStoreError, type ObjectStore, checkOwnership } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import type { RestoreCluster } from "./request.js";
@@ -20,19 +20,22 @@ const ANSWER_WITHIN_MS = 30_000;
  * Throws `store-differs` or `store-foreign` if all running agents use a store other than the command's (`ourStore`). In
  * that case, nothing has been written to `ourStore`.
  */
-export async function refuseOtherStore(
+export async function assertAgentsUseStore(
   { cluster, claimant }: Pick<RestoreCluster, "cluster" | "claimant">,
   ourStore: ObjectStore,
   running: readonly RunningAgent[],
 ): Promise<void> {
   const pairs = (await mapLimited(running, askForStoreUrl)).flat();
   // The map keeps one agent for each distinct URL, so that each URL is tested only once.
-  const causes = await whyOtherStore(ourStore, new Map(pairs.map(([url, agent]) => [url, { ...agent, cluster }])));
+  const causes = await probeForStoreMismatch(
+    ourStore,
+    new Map(pairs.map(([url, agent]) => [url, { ...agent, cluster }])),
+  );
   if (causes === undefined) return;
   // The stores differ. If the command's store even belongs to another fleet, report that instead. This test needs the
   // operator's CAs (`claimant.authorities`).
   if (claimant.authorities.length > 0 && (await checkOwnership(ourStore, cluster, claimant)) === "foreign")
-    throw foreignStore(ourStore, cluster);
+    throw foreignStoreError(ourStore, cluster);
   throw new AppError(
     "store-differs",
     `the agents of ${cluster} would not follow a restore in ${ourStore.url}: ${causes.join("; ")}`,
@@ -46,7 +49,7 @@ export async function refuseOtherStore(
  * Returns the reasons why the agents' stores are not `ourStore`, one for each store. Returns undefined if the check
  * passes: some agent uses `ourStore`, or there is no agent to ask.
  */
-export async function whyOtherStore(
+export async function probeForStoreMismatch(
   ourStore: ObjectStore,
   agentByStoreUrl: ReadonlyMap<string, FleetAgent & { readonly cluster: string }>,
 ): Promise<string[] | undefined> {

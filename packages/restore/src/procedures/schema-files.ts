@@ -6,7 +6,14 @@
 import { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { compareFiles, differenceText, hasAppliedSchema, parseSchema, type Schema, trySchema } from "@patina/database";
+import {
+  compareFiles,
+  differenceText,
+  hasAppliedSchema,
+  parseSchema,
+  type Schema,
+  whyRowsViolateSchema,
+} from "@patina/database";
 import { mapLimited } from "@patina/operator";
 import type { SchemaNote } from "./request.js";
 import { type RunningAgent, namesOf } from "./running-agents.js";
@@ -82,7 +89,7 @@ function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored
   // 2. No applied schema overrides the files, and the files have every restored table and column (`fits`).
   if (isApplied || !difference.fits) return warning(cause);
   // 3. The restored rows satisfy the files' constraints.
-  const refusal = trySchema(databasePath, files.sql);
+  const refusal = whyRowsViolateSchema(databasePath, files.sql);
   if (refusal !== undefined) return problem(`${cause}, but ${refusal}`);
   return { severity: "note", text: `${cause}. The files replace the restored schema there, and no row is lost` };
 }

@@ -15,9 +15,9 @@ import {
   manifestHoldings,
 } from "@patina/checkpoint";
 import { takeDelta, convertToImage } from "@patina/database";
-import type { Opening } from "./opening.js";
+import type { InitialDatabase } from "./opening.js";
 
-export async function storeOpening(objects: ObjectStore, opening: Opening): Promise<Manifest> {
+export async function uploadInitialDatabase(objects: ObjectStore, opening: InitialDatabase): Promise<Manifest> {
   const { origin, atMs } = opening;
   const { path, image, ...levelAndParent } = tryDelta(opening) ?? asBase(opening);
   // A checkpoint names the agent that took it. Here that is the restore, under the id (`origin`) of its own writes.
@@ -31,7 +31,7 @@ export async function storeOpening(objects: ObjectStore, opening: Opening): Prom
 }
 
 /** Writes a delta file, and describes it. Returns undefined if the opening needs a base. */
-function tryDelta({ database, branches, parent, isRestamped }: Opening) {
+function tryDelta({ database, branches, parent, isRestamped }: InitialDatabase) {
   // A delta has only the transactions that the parent lacks. Rows can also change outside any such transaction, if the
   // restore has merged several chains of checkpoints (`branches`), or lowered future timestamps (`isRestamped`).
   const mayHaveUnversionedChanges = branches.length !== 1 || isRestamped;
@@ -42,6 +42,6 @@ function tryDelta({ database, branches, parent, isRestamped }: Opening) {
   return { path, image: delta.facts, level: "d0" as const, parent }; // `d0` is the lowest level of deltas.
 }
 
-function asBase({ database }: Opening) {
+function asBase({ database }: InitialDatabase) {
   return { path: database, image: convertToImage(database), level: "base" as const };
 }

@@ -5,11 +5,11 @@
  */
 import {
   type GenerationRecord,
-  latestGeneration,
+  readLatestGenerationRecord,
   listCheckpoints,
-  newestAt,
-  newestGeneration,
-  readWaiting,
+  newestUnlessFutureDated,
+  highestGenerationInUse,
+  readWaitingReason,
 } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
 import { systemNow } from "@patina/system";
@@ -37,17 +37,17 @@ export async function readStoreStatus(
   // on this host.
   const nowMs = systemNow().wallMs;
   // A cluster begins in generation 1, and each restore increases that number.
-  const generation = Math.max(1, await newestGeneration(objects, cluster));
+  const generation = Math.max(1, await highestGenerationInUse(objects, cluster));
   // Agents that start with empty disks and cannot restore their data leave the reason in the store.
-  const waiting = await readWaiting(objects, cluster, { generation, nowMs });
+  const waiting = await readWaitingReason(objects, cluster, { generation, nowMs });
   let checkpoints = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
   // A new generation has no checkpoints of its own until its agents have started, so fall back to all checkpoints.
   const isGenerationEmpty = wantsAge && checkpoints.length === 0;
   if (isGenerationEmpty) checkpoints = await listCheckpoints(objects, cluster);
-  const newest = newestAt(checkpoints, nowMs);
+  const newest = newestUnlessFutureDated(checkpoints, nowMs);
   const isUnstarted = isGenerationEmpty && generation > 1;
   return {
-    unstarted: isUnstarted ? await latestGeneration(objects, cluster) : undefined,
+    unstarted: isUnstarted ? await readLatestGenerationRecord(objects, cluster) : undefined,
     ageMs: newest && Math.max(0, nowMs - newest.takenAtMs),
     waiting: waiting && `${waiting.reason}. ${remedyForLoss(cluster)}`,
   };

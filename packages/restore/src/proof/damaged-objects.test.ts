@@ -5,8 +5,8 @@
 import { must } from "@patina/base";
 import {
   authoritiesOf,
-  hasNotice,
-  latestGeneration,
+  hasRevocationNotice,
+  readLatestGenerationRecord,
   type Manifest,
   manifestKey,
   prune,
@@ -87,11 +87,11 @@ const DISPENSABLE: Record<string, (scene: Scene) => Promise<string> | string> = 
 
 async function expectRecords({ region, opening }: Pick<Scene, "region" | "opening">): Promise<void> {
   const objects = await region.open();
-  expect(await latestGeneration(objects, CLUSTER)).toMatchObject({ generation: 2, manifestId: opening.id });
+  expect(await readLatestGenerationRecord(objects, CLUSTER)).toMatchObject({ generation: 2, manifestId: opening.id });
   const { known, ended } = await authoritiesOf(objects, CLUSTER);
   expect([[...known], [...ended.keys()]]).toEqual([["first", "second"], ["first"]]);
   expect(await checkOwnership(objects, CLUSTER, { authorities: ["stranger"], nodes: [] })).toBe("foreign");
-  expect(await hasNotice(objects, CLUSTER, REVOKED)).toBe(true);
+  expect(await hasRevocationNotice(objects, CLUSTER, REVOKED)).toBe(true);
 }
 
 async function expectSound(scene: Scene): Promise<void> {

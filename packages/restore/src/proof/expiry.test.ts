@@ -1,5 +1,5 @@
 /** A bucket's expiry rule takes nothing that a running region needs. */
-import { authoritiesOf, hasNotice, latestGeneration } from "@patina/checkpoint";
+import { authoritiesOf, hasRevocationNotice, readLatestGenerationRecord } from "@patina/checkpoint";
 import { expect, onTestFinished, test } from "vitest";
 import { CLUSTER, DAY, REVOKED, rowsIn } from "@patina/backup/testing";
 import { RestorableRegion } from "../testing/restorable-region.js";
@@ -32,9 +32,9 @@ test.each([
       expect({
         day,
         rows: await region.newHost(),
-        generation: (await latestGeneration(objects, CLUSTER))?.generation,
+        generation: (await readLatestGenerationRecord(objects, CLUSTER))?.generation,
         ended: [...(await authoritiesOf(objects, CLUSTER)).ended.keys()],
-        isRevoked: await hasNotice(objects, CLUSTER, REVOKED),
+        isRevoked: await hasRevocationNotice(objects, CLUSTER, REVOKED),
       }).toEqual({ day, rows, generation: 2, ended: ["first"], isRevoked: true });
       // On every other day nothing is written.
       if (day % 2 === 0) rows.push(`day ${String(day).padStart(2, "0")}`);

@@ -1,13 +1,13 @@
 /**
  * The first stage of `patina region undo` and `patina salvage replay`. It compares the "wanted" state of a table's
  * rows, which comes from a checkpoint or from saved rows, with their present state in the running cluster. For each row
- * that differs, `decide` chooses whether to write it or leave it alone, and the outcome is added to the plan. Nothing
+ * that differs, `decideRowRewrite` chooses whether to write it or leave it alone, and the outcome is added to the plan. Nothing
  * is written to the cluster here.
  *
- * Besides the values and timestamps, `decide` needs three facts about a row: which worker owns it, whether its machine
+ * Besides the values and timestamps, `decideRowRewrite` needs three facts about a row: which worker owns it, whether its machine
  * has since moved between regions, and whether a running registrar (`patina register`) maintains it.
  */
-import { type Bounds, decide, type Rules } from "@patina/backup";
+import { type Bounds, decideRowRewrite, type Rules } from "@patina/backup";
 import { must, type SqlValue } from "@patina/base";
 import { encodeKey, ownerName, type TableSchema } from "@patina/database";
 import { NO_WORKER, rowPrefix } from "@patina/endpoints";
@@ -44,7 +44,7 @@ export interface WantedTable extends Rules {
 const KEY_VALUES_MAX = 1000;
 const KEY_BYTES_MAX = 256 << 10;
 
-export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: Plan): Promise<void> {
+export async function addDifferencesToPlan(cluster: LiveCluster, wanted: WantedTable, plan: Plan): Promise<void> {
   const { reader } = cluster;
   const { table, isLaterMove } = wanted;
   const rules: Rules = wanted; // Which kinds of write are allowed, and whether a row may change its owner.
@@ -71,7 +71,7 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
         const hasMoved = movedIds.has(machineId);
         const isRegistered = registrarPrefixes.some((prefix) => machineId.startsWith(prefix));
         const facts = { wanted: target?.values, present, bounds, owners, hasMoved, isRegistered };
-        const decision = decide(facts, rules);
+        const decision = decideRowRewrite(facts, rules);
         if (decision.kind === "nothing") continue;
 
         const row = { key, present: present.values, wanted: target?.values, owner: owners.present };

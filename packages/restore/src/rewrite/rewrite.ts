@@ -15,7 +15,7 @@ import type { PatinaClient, RewriteAnswer, RewriteBatch } from "@patina/api";
 import { AppError, asAppError, type ErrorCode, must } from "@patina/base";
 import { API, REWRITE_ROWS_MAX } from "@patina/contract";
 import pLimit from "p-limit";
-import { compare, type WantedTable } from "./compare.js";
+import { addDifferencesToPlan, type WantedTable } from "./compare.js";
 import type { Difference } from "./difference.js";
 import type { LiveCluster } from "./live-cluster.js";
 import { columnsOf } from "./live-rows.js";
@@ -67,7 +67,7 @@ export async function rewrite(
 ): Promise<Difference> {
   const plan = new Plan();
   try {
-    for await (const wanted of tables) await compare(cluster, wanted, plan);
+    for await (const wanted of tables) await addDifferencesToPlan(cluster, wanted, plan);
     const writers = chooseWriters(cluster, plan, options);
     await options.confirm?.(plan.difference(0));
     if (options.mayWrite) await writeAll(writers, plan, options);

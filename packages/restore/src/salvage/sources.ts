@@ -41,7 +41,9 @@ const salvagedRow = z.object({
  * Lists the agents' files. `silent` has a message for each unreachable agent. Throws if an agent rejects the
  * credential.
  */
-export async function heldFiles(agents: readonly FleetAgent[]): Promise<{ files: HeldFile[]; silent: string[] }> {
+export async function listAgentSalvageFiles(
+  agents: readonly FleetAgent[],
+): Promise<{ files: HeldFile[]; silent: string[] }> {
   const silent: string[] = [];
   const lists = await mapLimited(agents, async (agent) => {
     try {

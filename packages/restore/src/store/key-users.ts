@@ -9,7 +9,11 @@ import type { Survey } from "./survey.js";
  * Returns a line for each host that has, or may have, only older keys. `ids` are the keys in the key file, with the
  * current key first. A fleet that uses neither the store nor any of the keys is unaffected.
  */
-export function keyUsers({ running, silent }: Survey, ids: readonly string[], isFleetsStore: boolean): string[] {
+export function describeHostsOnOldKeys(
+  { running, silent }: Survey,
+  ids: readonly string[],
+  isFleetsStore: boolean,
+): string[] {
   const [current = ""] = ids;
   if (!isFleetsStore && !running.some(({ keys = [] }) => keys.some((id) => ids.includes(id)))) return [];
   return [

@@ -22,7 +22,10 @@ const STEP_WITHIN_MS = 60_000;
  * Returns the running agents that have a store. Throws unless all of them can switch, and are using the store that is
  * being copied.
  */
-export async function readyAgents({ fleet, from, isForced }: MoveStore, source: ObjectStore): Promise<RunningHost[]> {
+export async function requireSwitchableAgents(
+  { fleet, from, isForced }: MoveStore,
+  source: ObjectStore,
+): Promise<RunningHost[]> {
   const survey = await surveyFleet(fleet);
   const notReady = whyNotReady(survey, isForced);
   if (notReady !== undefined) throw notReady;

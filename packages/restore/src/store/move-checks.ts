@@ -8,7 +8,7 @@ import {
   type ObjectStore,
   listAllCheckpoints,
   checkOwnership,
-  foreignStore,
+  foreignStoreError,
   hasCheckpoints,
   verifyCheckpoint,
 } from "@patina/checkpoint";
@@ -21,7 +21,7 @@ import type { RunningHost } from "./survey.js";
  * Checks that every cluster in the old store belongs to this fleet, because committing the move stops all checkpoints
  * to that store, including those of any other fleet.
  */
-export async function refuseForeign(
+export async function assertOwnsAllClusters(
   move: MoveStore,
   oldStore: ObjectStore,
   running: readonly RunningHost[],
@@ -41,12 +41,12 @@ export async function refuseForeign(
     const { authorities, nodes } = move.claimantOf(cluster);
     const members = running.flatMap((host) => (host.cluster === cluster ? host.node : []));
     const ownership = await checkOwnership(oldStore, cluster, { authorities, nodes: [...nodes, ...members] });
-    if (ownership !== "own") throw foreignStore(oldStore, cluster);
+    if (ownership !== "own") throw foreignStoreError(oldStore, cluster);
   }
 }
 
 /** Detects two URLs for the same empty store, by writing an object through one and looking for it through the other. */
-export async function refuseSameStore(oldStore: ObjectStore, newStore: ObjectStore): Promise<void> {
+export async function assertDistinctStores(oldStore: ObjectStore, newStore: ObjectStore): Promise<void> {
   // The caller has already checked that the new store is not in use, so it cannot be an old store with checkpoints.
   if (await hasCheckpoints(oldStore)) return;
   const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;
@@ -58,7 +58,7 @@ export async function refuseSameStore(oldStore: ObjectStore, newStore: ObjectSto
 }
 
 /** Verifies each cluster's newest checkpoint in the new store. A cluster without any checkpoint passes. */
-export async function refuseDamagedCopy({ fleet }: MoveStore, newStore: ObjectStore): Promise<void> {
+export async function assertCopyRestorable({ fleet }: MoveStore, newStore: ObjectStore): Promise<void> {
   for (const cluster of clustersOf(fleet)) {
     const report = await verifyCheckpoint(newStore, cluster, "latest", { data: true }).catch((thrown: unknown) => {
       if (asAppError(thrown).code !== "checkpoint-unknown") throw thrown;

@@ -1,6 +1,6 @@
 /**
  * Implements `patina fleet move-store`, which moves a running fleet's checkpoints to another object store or key.
- * `fillNewStore` copies them, and `switchAgents` then points the agents at the new store.
+ * `copyAndCommitMove` copies them, and `switchAgents` then points the agents at the new store.
  *
  * The command can be repeated after an interruption, because two objects show its progress: the arrival record in the
  * new store, and the move marker in the old store. Writing the move marker commits the move.
@@ -24,12 +24,12 @@ import {
   openObjectStore,
   recordIncomingMove,
   StoreCopy,
-  unfinishedMove,
+  unfinishedMoveError,
 } from "@patina/checkpoint";
 import { type Fleet, mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import { readyAgents, checkAccess, requestStep } from "./move-agents.js";
-import { refuseForeign, refuseSameStore, refuseDamagedCopy } from "./move-checks.js";
+import { requireSwitchableAgents, checkAccess, requestStep } from "./move-agents.js";
+import { assertOwnsAllClusters, assertDistinctStores, assertCopyRestorable } from "./move-checks.js";
 import { whyDestinationUnusable } from "./move-readiness.js";
 import type { MoveStore, StoreAccess } from "./move-request.js";
 import { surveyFleet } from "./survey.js";
@@ -47,7 +47,7 @@ export interface LeftBehind {
  * Copies everything to the new store, and commits the move. The agents then pause their checkpoints until
  * `switchAgents`. Returns undefined if an earlier run has already done this.
  */
-export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
+export async function copyAndCommitMove(move: MoveStore): Promise<Copied | undefined> {
   const { fleet, from, to, say } = move;
   const oldStore = openObjectStore(from.url, STORE_OPTIONS);
   const newStore = openObjectStore(to.url, STORE_OPTIONS);
@@ -67,23 +67,23 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   // `mayBeFormer` allows opening a store that has a move marker.
   const oldWithKeys = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
   const newWithKeys = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
-  const copy = new StoreCopy(oldWithKeys, newWithKeys); // Each `pass` copies what the new store still lacks.
+  const copy = new StoreCopy(oldWithKeys, newWithKeys); // Each `copyMissing` copies what the new store still lacks.
   if (!isCommitted) {
     say("asking the agents");
-    const running = await readyAgents(move, oldWithKeys); // Throws unless every agent can switch.
+    const running = await requireSwitchableAgents(move, oldWithKeys); // Throws unless every agent can switch.
     // If another fleet uses the old store, the move marker would stop that fleet's checkpoints.
-    await refuseForeign(move, oldWithKeys, running);
-    await refuseSameStore(oldStore, newStore); // Two different URLs can lead to one store.
+    await assertOwnsAllClusters(move, oldWithKeys, running);
+    await assertDistinctStores(oldStore, newStore); // Two different URLs can lead to one store.
     await recordIncomingMove(newStore, "begun", oldStore.url);
     await checkAccess(running, to, newWithKeys); // Find wrong credentials before spending time on the copy.
     say(`copying ${oldStore.url} to ${newStore.url}`);
-    await copy.pass(move.onProgress);
+    await copy.copyMissing(move.onProgress);
     say("reading each cluster's newest checkpoint from the new store");
-    await refuseDamagedCopy(move, await openStore({ store: to.url, ring: to.ring }));
-    await copy.pass(); // Catch up now, so that the final pass, during which checkpoints pause, is short.
+    await assertCopyRestorable(move, await openStore({ store: to.url, ring: to.ring }));
+    await copy.copyMissing(); // Catch up now, so that the final pass, during which checkpoints pause, is short.
     say("checking each agent's access");
     // Repeat the checks on the agents, because the copy may have taken long, and the next step commits the move.
-    await checkAccess(await readyAgents(move, oldWithKeys), to, newWithKeys);
+    await checkAccess(await requireSwitchableAgents(move, oldWithKeys), to, newWithKeys);
   }
   say(`marking ${oldStore.url} as moved`);
   await markMoved(oldStore, newStore.url); // This commits the move.
@@ -93,7 +93,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
     requestStep(host, "pause", to).catch(asAppError),
   );
   say("copying the last checkpoints");
-  await copy.pass();
+  await copy.copyMissing();
   await recordIncomingMove(newStore, "done", oldStore.url);
   return copy.copied;
 }
@@ -137,7 +137,7 @@ async function ensureDoneRecord(newStore: ObjectStore): Promise<void> {
   // A `begun` record names the old store, whose move marker shows whether the move was committed.
   if (arrival.from !== undefined) {
     const moveMarker = await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS));
-    if (moveMarker === undefined) throw unfinishedMove(newStore, arrival);
+    if (moveMarker === undefined) throw unfinishedMoveError(newStore, arrival);
   }
   const oldStoreUrl = arrival.from ?? ""; // An expired record leaves the old URL unknown.
   await recordIncomingMove(newStore, "done", oldStoreUrl);

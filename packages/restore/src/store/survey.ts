@@ -11,7 +11,7 @@ import {
   type FleetAgent,
   GLOBAL_CLUSTER,
   isUnreachable,
-  learnApi,
+  rememberClusterOfUrl,
   mapLimited,
 } from "@patina/operator";
 
@@ -57,7 +57,7 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   const listedResults = await askAll(listed);
   const unlisted = [...aliveByUrl.keys()].filter((api) => listed.every((agent) => agent.api !== api));
   // Record each URL's cluster, so that requests to it use that cluster's credential.
-  for (const api of unlisted) learnApi(api, cluster);
+  for (const api of unlisted) rememberClusterOfUrl(api, cluster);
   const results = [...listedResults, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
 
   // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first

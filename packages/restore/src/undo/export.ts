@@ -12,7 +12,7 @@ import { quoteName } from "@patina/database";
 import { moveDurably, syncToDisk } from "@patina/system";
 import { openStore } from "@patina/backup";
 import { columnsOf } from "../rewrite/live-rows.js";
-import { openPast, type Past } from "./past.js";
+import { openCheckpointDatabase, type Past } from "./past.js";
 
 export interface Export {
   readonly url: string;
@@ -36,7 +36,7 @@ export interface Exported {
 
 /**
  * Writes the file atomically, so it is either complete or unchanged after an interruption. Throws `file-exists`,
- * `store-failed`, or the errors of `openPast`.
+ * `store-failed`, or the errors of `openCheckpointDatabase`.
  */
 export async function exportCheckpoint(request: Export): Promise<Exported> {
   const { url, keyFile, cluster, at, file, mayReplace, onDamaged } = request;
@@ -49,7 +49,7 @@ export async function exportCheckpoint(request: Export): Promise<Exported> {
   });
   let past: Past | undefined;
   try {
-    const opened = (past = await openPast({ objects, cluster, which: at, onDamaged }));
+    const opened = (past = await openCheckpointDatabase({ objects, cluster, which: at, onDamaged }));
     const rows = withWriteErrors(file, () => copy(opened, partialPath));
     withWriteErrors(file, () => syncToDisk(partialPath));
     // Check again, because the file may have appeared during the export.

@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import type { Manifest } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
 import { parseSchema, type Schema } from "@patina/database";
-import { readOnly, testRestorePrefix } from "../procedures/checkpoint-store.js";
+import { readOnly, prepareTempDirPrefix } from "../procedures/checkpoint-store.js";
 import { type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 
 export interface Past {
@@ -25,9 +25,9 @@ export interface Past {
 }
 
 /** Only reads the store. Throws `disk-full`, `checkpoint-unknown`, `checkpoint-damaged`, and the store's errors. */
-export async function openPast(state: Omit<RestoreState, "prefix">): Promise<Past> {
+export async function openCheckpointDatabase(state: Omit<RestoreState, "prefix">): Promise<Past> {
   const objects = readOnly(state.objects, state.cluster);
-  return withRestoredState({ ...state, objects, prefix: testRestorePrefix() }, ({ database, branches }) => {
+  return withRestoredState({ ...state, objects, prefix: prepareTempDirPrefix() }, ({ database, branches }) => {
     const db = new Database(database, { fileMustExist: true });
     // These two settings let SQLite keep working after the file has been unlinked below.
     db.pragma("journal_mode = MEMORY");

@@ -10,11 +10,11 @@ import { AppError, type Hlc, hlcToMs } from "@patina/base";
 import { type Damaged, withManifestCache, type Manifest, readManifest } from "@patina/checkpoint";
 import { agentsOf, type Fleet } from "@patina/operator";
 import { openFleetStore } from "../procedures/fleet-store.js";
-import { refuseFutureTime } from "../procedures/future-timestamps.js";
+import { assertTimeNotInFuture } from "../procedures/future-timestamps.js";
 import type { Difference } from "../rewrite/difference.js";
 import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
 import { rewrite } from "../rewrite/rewrite.js";
-import { openPast, type Past } from "./past.js";
+import { openCheckpointDatabase, type Past } from "./past.js";
 import { UnfinishedUndo } from "./unfinished.js";
 import { type UndoOptions, wantedTables } from "./wanted-tables.js";
 
@@ -44,7 +44,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   agentsOf(fleet, region);
   const cluster = await openLiveCluster(fleet, region);
   const objects = withManifestCache(await openFleetStore(fleet, region), region);
-  await refuseFutureTime(objects, to);
+  await assertTimeNotInFuture(objects, to);
   const { id } = await readManifest(objects, region, to);
 
   // Say that the first attempt starts at 10:30 and is interrupted. A second attempt at 10:40 must not revert the writes
@@ -54,7 +54,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   const isFirstAttempt = unfinished.began === undefined;
   const firstAttemptStart = unfinished.began ?? cluster.began; // `cluster.began` is when this attempt started.
   const until = lastTimestampToRevert(firstAttemptStart, untilMs);
-  if (isFirstAttempt && mayWrite) unfinished.note(firstAttemptStart);
+  if (isFirstAttempt && mayWrite) unfinished.saveStartTime(firstAttemptStart);
   if (!isFirstAttempt)
     say(`continuing an unfinished undo: writes after ${formatTime(until)} stay, unless you give another --until`);
 
@@ -64,7 +64,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   let needsResuming = !isFirstAttempt;
   try {
     say(`reading checkpoint ${id}`);
-    past = await openPast({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
+    past = await openCheckpointDatabase({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
     const { manifest } = past;
     const bounds = { until, earlier: writesToKeepBefore(to, manifest, cluster) };
     const difference = await rewrite(cluster, wantedTables(cluster, past, undo, bounds), undo);

@@ -12,7 +12,7 @@ const attempt = (region = "iad"): UnfinishedUndo => new UnfinishedUndo(dir, [reg
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "patina-unfinished-"));
-  attempt().note(BEGAN);
+  attempt().saveStartTime(BEGAN);
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 

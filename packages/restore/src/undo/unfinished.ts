@@ -25,7 +25,7 @@ export class UnfinishedUndo {
   /**
    * Saves the start time. A failure is only reported, because an unwritable home directory must not prevent a recovery.
    */
-  note(began: Hlc): void {
+  saveStartTime(began: Hlc): void {
     try {
       makeDirectoryDurably(dirname(this.#path));
       writeDurably(this.#path, String(began));

@@ -6,7 +6,7 @@ import { hlcToMs, type RowWrite } from "@patina/base";
 import {
   authoritiesOf,
   claimStore,
-  hasNotice,
+  hasRevocationNotice,
   MemoryObjectStore,
   type ObjectStore,
   takeCheckpoint,
@@ -35,7 +35,7 @@ import {
   withRestoredState,
 } from "@patina/backup";
 import { latestStampMs, ShutOutWatch, type StartOptions } from "@patina/backup/testing";
-import { bringToPresent } from "../procedures/future-timestamps.js";
+import { lowerFutureTimestamps } from "../procedures/future-timestamps.js";
 
 const HOUR_MS = 3_600_000;
 const [A, B, NEW] = ["a".repeat(32), "b".repeat(32), "c".repeat(32)];
@@ -171,7 +171,7 @@ test("an operator's restore lowers stamps, and brings no deleted row back", asyn
   for (const node of [A, B]) await checkpoint(node);
   const wanted = { objects, cluster, which: "latest", prefix: join(dir, "restore-") };
   await withRestoredState(wanted, async (state) => {
-    await bringToPresent(wanted, state, nowMs);
+    await lowerFutureTimestamps(wanted, state, nowMs);
     const { hlc, digest } = describeImage(state.database);
     expect([idsIn(state.database), hlcToMs(BigInt(hlc))]).toEqual([["a", "again", "right"], nowMs]);
     adoptImage(state.database, { cluster, digest, generation: 2 });
@@ -229,7 +229,7 @@ test("a revoked host learns so from the store, and is unready only while it is a
   };
   write(A, revocationOf(B));
   watchAt(A);
-  await expect.poll(async () => hasNotice(objects, cluster, B)).toBe(true);
+  await expect.poll(async () => hasRevocationNotice(objects, cluster, B)).toBe(true);
   const watch = watchAt(B);
   await expect.poll(() => watch.fault).toContain("revoked");
   expect(watch.whyUnready).toBeUndefined();

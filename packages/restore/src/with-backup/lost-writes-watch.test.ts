@@ -96,7 +96,7 @@ describe("a region's only host with a disk from a snapshot", () => {
     await member.maintain(1000);
     member.commit({ table: "t", values: { id: "a" }, deleted: true });
     const later = hlcFromMs((region.nowMs += DAY));
-    member.database.deletions.noteStable(headsOf(member.database.holdings()), later, later);
+    member.database.deletions.startPurge(headsOf(member.database.holdings()), later, later);
     member.database.maintain(1000);
     expect(await rowsAfterRestore()).toEqual([]);
   });

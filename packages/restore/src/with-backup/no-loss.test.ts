@@ -4,7 +4,7 @@ import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { type Damaged, type Manifest, manifestKey, markMoved, readWaiting } from "@patina/checkpoint";
+import { type Damaged, type Manifest, manifestKey, markMoved, readWaitingReason } from "@patina/checkpoint";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { prepareDataDir, withRestoredState } from "@patina/backup";
 import { CLUSTER, type Member, MINUTE, prepareOrWait, rowsIn } from "@patina/backup/testing";
@@ -52,7 +52,7 @@ test("an agent waits and leaves its reason, until an operator's restore ends the
   const generation = await prepareOrWait(start, async (ms) => {
     if (pauses.push(ms) < 7) return;
     expect(existsSync(start.nodeDir)).toBe(false);
-    const waiting = await readWaiting(region.bucket, CLUSTER, { generation: 1, nowMs: region.nowMs });
+    const waiting = await readWaitingReason(region.bucket, CLUSTER, { generation: 1, nowMs: region.nowMs });
     expect(waiting?.reason).toContain(delta.id);
     expect(await region.restore("latest")).toMatchObject({ checkpoint: base.id, damaged: [{ checkpoint: delta.id }] });
   });

@@ -85,7 +85,7 @@ export function fingerprintsOf(ca: string): string[] {
 }
 
 /** The fingerprint of the trusted CA that signed the certificate, either directly or through its chain. */
-export function authorityOf({ ca, certificate }: CredentialTexts): string | undefined {
+export function issuingCaFingerprint({ ca, certificate }: CredentialTexts): string | undefined {
   const chain = certificatesIn(certificate, "cert");
   const issuer = authoritiesIn({ ca }).find((authority) => chain.some((link) => isSignedBy(link, authority)));
   return issuer?.fingerprint256;

@@ -7,7 +7,7 @@ import { createHash, type KeyObject } from "node:crypto";
 import { AppError, type NodeId } from "@patina/base";
 import { z } from "zod";
 import { canonicalHost, MACHINE_NAME } from "./host-names.js";
-import { readWithKey, signWithKey } from "./self-signed.js";
+import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.js";
 
 const TYPE = "patina-enrol";
 
@@ -38,7 +38,7 @@ export async function signEnrolmentRequest(wanted: z.infer<typeof claims>, key: 
 
 /** Verifies the request's signature and format, but not its join token. Throws `bad-request`. */
 export async function readEnrolmentRequest(text: string): Promise<EnrolmentRequest> {
-  const verified = await readWithKey(TYPE, claims, text);
+  const verified = await verifyWithEmbeddedKey(TYPE, claims, text);
   if (verified !== undefined)
     return { ...verified.claims, publicKey: verified.publicKey, node: nodeOfKey(verified.publicKey) };
   throw new AppError("bad-request", "the body is not a signed enrolment request with a name and an address", {

@@ -8,7 +8,7 @@ import { AppError } from "@patina/base";
 import { z } from "zod";
 import type { Authority } from "../certificates/authority.js";
 import { isNetwork } from "./host-names.js";
-import { readWithKey, signWithKey } from "./self-signed.js";
+import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.js";
 
 const PREFIX = "patina_join_";
 const FORM = new RegExp(`^${PREFIX}([0-9a-f]{16})_(\\S+)$`);
@@ -49,7 +49,7 @@ export function idInJoinToken(text: string): string | undefined {
  */
 export async function readJoinToken(text: string): Promise<JoinToken> {
   const [, id, signed = ""] = FORM.exec(text) ?? [];
-  const verified = await readWithKey(TYPE, grant, signed);
+  const verified = await verifyWithEmbeddedKey(TYPE, grant, signed);
   if (verified !== undefined && verified.claims.id === id)
     return { ...verified.claims, authorityKey: verified.publicKey };
   const why = text.startsWith(PREFIX) ? "the join token is incomplete or was changed" : "this is not a join token";
@@ -59,7 +59,7 @@ export async function readJoinToken(text: string): Promise<JoinToken> {
 }
 
 /** Throws `join-token-refused`. */
-export function refuseExpired({ id, region, expiresMs }: JoinGrant, nowMs: number): void {
+export function assertJoinTokenNotExpired({ id, region, expiresMs }: JoinGrant, nowMs: number): void {
   if (nowMs < expiresMs) return;
   throw new AppError("join-token-refused", `the join token ${id} expired at ${new Date(expiresMs).toISOString()}`, {
     hint: `Run \`patina token extend ${id} --region ${region}\`, or make another: patina fleet token --region ${region}`,

@@ -22,7 +22,7 @@ export async function signWithKey(type: string, claims: object, key: string): Pr
 }
 
 /** Returns the claims and the signer's key, or undefined if the signature, the type or the claims are invalid. */
-export async function readWithKey<T>(
+export async function verifyWithEmbeddedKey<T>(
   type: string,
   schema: z.ZodType<T>,
   text: string,

@@ -36,7 +36,7 @@ export function signGrant({ certificate, key }: KeyPair, token: GrantedToken, no
  * Verifies a grant, and returns the operator of `cluster` who signed it. The operator's certificate only has to have
  * been valid at the time of signing, but its CA must still be trusted and valid at `nowMs`.
  */
-export function grantedBy(
+export function verifyGrant(
   { certificate, signature, at }: Grant,
   token: GrantedToken,
   cluster: string,

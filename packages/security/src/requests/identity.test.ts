@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { HOUR_MS, Issuer } from "../testing/issuer.js";
-import { extensionOf, grantedBy, signGrant } from "./grant.js";
+import { extensionOf, verifyGrant, signGrant } from "./grant.js";
 import { verifyCertificate } from "./certificate-owner.js";
 import { signIdentity, verifyIdentity } from "./identity.js";
 import { signRequest, verifyRequest } from "./signed-request.js";
@@ -86,5 +86,5 @@ test.each([
   ["with a changed time", { ...signGrant(operator, token, NOW), at: NOW - 1 }, "another token"],
   ["without a certificate", { certificate: "", signature: "", at: NOW }, "invalid"],
 ])("a grant %s is rejected", (_what, grant, reason) => {
-  expect(grantedBy(grant, token, "iad", authoritiesOf, NOW)).toEqual(refusal(reason));
+  expect(verifyGrant(grant, token, "iad", authoritiesOf, NOW)).toEqual(refusal(reason));
 });

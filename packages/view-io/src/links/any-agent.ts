@@ -23,14 +23,14 @@ export interface AnyAgentOptions<T> {
  * milliseconds. Throws the last error if no attempt succeeds.
  */
 export async function requestAny<T>(
-  link: Pick<Link<unknown>, "agents" | "ask">,
+  link: Pick<Link<unknown>, "agents" | "fetchOrPing">,
   attempt: Attempt<T>,
   { isOfOneAgent = () => true, isWhole = () => true }: AnyAgentOptions<T> = {},
 ): Promise<T> {
   const race = new AgentRace(link, attempt, { isOfOneAgent, isWhole });
   race.tryNextAgent();
   // A request without an app is a ping, and `api` is the agent that answered it.
-  link.ask(undefined, ({ api }) => {
+  link.fetchOrPing(undefined, ({ api }) => {
     if (api !== undefined) race.onPingAnswered(api);
   });
   const outcome = await race.outcome;

@@ -7,7 +7,7 @@ import type { ApiSocket, SocketHandler } from "@patina/api";
 import { monotonicMs } from "@patina/system";
 import type { Feed, FeedReader } from "@patina/view";
 import { Frames } from "./frames.js";
-import { requestIn } from "./requests.js";
+import { parseLinkRequest } from "./requests.js";
 
 export const LINK_PATH = "/v1/link";
 /** Agents of other clusters ("guests") may connect, because links run between regions and the global tier. */
@@ -96,7 +96,7 @@ class Inbox {
     const [text = ""] = this.#messages;
     const newlineAt = text.indexOf("\n", this.#lineStart);
     const isLastLine = newlineAt === -1;
-    const request = requestIn(text.slice(this.#lineStart, isLastLine ? text.length : newlineAt));
+    const request = parseLinkRequest(text.slice(this.#lineStart, isLastLine ? text.length : newlineAt));
     if (isLastLine) {
       this.#messages.shift();
       this.chars -= text.length;

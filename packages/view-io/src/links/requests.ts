@@ -35,7 +35,7 @@ const SHAPES: readonly (readonly [string, z.ZodType<LinkRequest>])[] = Object.en
  * Returns undefined for a line that this release does not understand. The caller ignores it, because a later release
  * may have sent it.
  */
-export function requestIn(line: string): LinkRequest | undefined {
+export function parseLinkRequest(line: string): LinkRequest | undefined {
   if (!line.trimStart().startsWith("{")) return undefined;
   try {
     const fields = JSON.parse(line) as object;

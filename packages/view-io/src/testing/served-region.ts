@@ -59,7 +59,7 @@ export async function serveRegion(): Promise<ServedRegion> {
       feed.changed(app);
       if (fib.lookup(app).length > 0) return;
       fib.set(app, [{ region: "iad", class: "serving", generation: 1, highWater: 1n }]);
-      router.source.onRoutes(app);
+      router.source.onIndexEntriesChanged(app);
     },
     close: async () => {
       router.close();

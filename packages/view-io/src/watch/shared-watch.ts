@@ -6,7 +6,7 @@
  * The watch also knows the _age_ of its endpoint list, which is the most by which the list can be out of date.
  */
 import type { Viewpoint } from "@patina/placement";
-import { aged, type AppSnapshot, AppWatch, defaultWatchConfig } from "@patina/view";
+import { withAddedAge, type AppSnapshot, AppWatch, defaultWatchConfig } from "@patina/view";
 import type { WatchQuestion } from "../list-question.js";
 import type { OpenWatcher } from "./watcher.js";
 
@@ -41,7 +41,7 @@ export class SharedWatch {
   update(snapshot: AppSnapshot, viewpoint: Viewpoint, readClockMs: () => number): void {
     const { placement, madeMs: snapshotTakenAtMs } = snapshot;
     // `placement` has the app's machines by region, with ages as of the snapshot. Add the time that has passed since.
-    const regions = placement.regions.map((region) => aged(region, readClockMs() - snapshotTakenAtMs));
+    const regions = placement.regions.map((region) => withAddedAge(region, readClockMs() - snapshotTakenAtMs));
     // These two flags tell the history whether the app may run in regions that the snapshot lacks.
     const { hasPartialMap, expectsNoOtherRegion } = snapshot;
     this.history.update({ placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion }, viewpoint);

@@ -6,12 +6,12 @@
  * keep-alive. `ageMs` says how far out of date the endpoint list may be. `openMs` is the time since the request
  * arrived, from which the client can work out how long the line was in transit.
  */
-import { leaseOf } from "@patina/api";
+import { admittedRequestOf } from "@patina/api";
 import { monotonicMs } from "@patina/system";
 import type { WatchLine } from "@patina/view";
 import type { Context } from "hono";
 import { stream } from "hono/streaming";
-import { watchQuestion } from "../list-question.js";
+import { parseWatchQuestion } from "../list-question.js";
 import type { Watches } from "./watches.js";
 
 /** The default keep-alive is a space, which JSON parsers ignore before the next line. */
@@ -42,8 +42,8 @@ export async function streamWatch(
     app,
     c.req.query("from"),
     // Identifies the client, for the limits on watches.
-    leaseOf(c).share,
-    watchQuestion(new URL(c.req.url).searchParams),
+    admittedRequestOf(c).share,
+    parseWatchQuestion(new URL(c.req.url).searchParams),
   );
   c.header("content-type", "application/x-ndjson");
   c.header("patina-silent-max-ms", String(SILENT_MAX_MS));

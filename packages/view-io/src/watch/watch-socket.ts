@@ -3,11 +3,11 @@
  * data is buffered for a client that does not read, after which its watches fall behind. If such a client also keeps
  * sending invalid messages, it is disconnected.
  */
-import { type ApiSocket, assertOwnApp, type Caller, problemOf, type SocketHandler } from "@patina/api";
+import { type ApiSocket, assertMayAccessApp, type Caller, problemOf, type SocketHandler } from "@patina/api";
 import { asAppError, AppError } from "@patina/base";
 import type { WatchLine } from "@patina/view";
 import { z } from "zod";
-import { watchQuestion } from "../list-question.js";
+import { parseWatchQuestion } from "../list-question.js";
 import type { Watcher } from "./watcher.js";
 import type { Watches } from "./watches.js";
 
@@ -96,8 +96,8 @@ class WatchSocket {
   }
 
   async #streamEvents({ watch: app, from, query }: WatchRequest, following: Following): Promise<void> {
-    if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
-    const watcher = await this.#watches.open(app, from, this.#quotaKey, watchQuestion(new URLSearchParams(query)));
+    if (this.#caller !== undefined) assertMayAccessApp(this.#caller, app);
+    const watcher = await this.#watches.open(app, from, this.#quotaKey, parseWatchQuestion(new URLSearchParams(query)));
     if (this.#watchedApps.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
     // Inserts the app's name as the first field of the event's JSON, without parsing it.

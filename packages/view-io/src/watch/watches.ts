@@ -13,7 +13,7 @@ import type { Viewpoint } from "@patina/placement";
 import { monotonicMs, newCounter } from "@patina/system";
 import { ThrottledApps, type View } from "@patina/view";
 import type { WatchQuestion } from "../list-question.js";
-import { settled } from "../settled.js";
+import { snapshotWhenLoaded } from "../settled.js";
 import { systemClock } from "../system-clock.js";
 import { SharedWatch } from "./shared-watch.js";
 import { OpenWatcher, type Watcher } from "./watcher.js";
@@ -93,7 +93,7 @@ export class Watches {
     this.#checkOpen();
     const { entry, watcher } = this.#admit(app, question, caller);
     try {
-      await settled(this.#options.view, app); // Waits for the app's initial state.
+      await snapshotWhenLoaded(this.#options.view, app); // Waits for the app's initial state.
       this.#checkOpen();
       this.#updateWatch(entry);
       watcher.begin(from);
@@ -208,7 +208,7 @@ export class Watches {
     const { watch } = entry;
     const { view, rules, ownRegion } = this.#options;
     try {
-      const snapshot = view.peek(watch.history.app);
+      const snapshot = view.subscribeAndRead(watch.history.app);
       if (snapshot.isPending) return;
       watch.update(snapshot, { rules, ownRegion, places: view.regions }, monotonicMs);
       this.#trimHistory(watch);

@@ -45,7 +45,7 @@ export class CatalogRegion {
     link.onStatusChange(() => {
       if (isInCatalog()) this.checkLink();
     });
-    link.followAll(true); // Asks the region to push all its apps.
+    link.setSubscribedToAll(true); // Asks the region to push all its apps.
   }
 
   /** Updates the catalog if the region has become unreachable, or has come back. */
@@ -77,7 +77,7 @@ export class CatalogRegion {
     else this.truncatedApps.add(app);
     this.#catalog.apps.publishChange(app, "present");
     // If this update has taken the catalog over its limit, the whole region is left out.
-    if (this.#catalog.totalMachines > machinesMax) this.listing.refuse(clock.monotonicMs());
+    if (this.#catalog.totalMachines > machinesMax) this.listing.unlistAsTooLarge(clock.monotonicMs());
   }
 
   #removeApp(app: string): void {

@@ -153,7 +153,7 @@ export class Catalog {
   }
 
   /** Adds a listener for changed apps. A change to `Shop` is reported twice: as `Shop`, and as `shop`. */
-  follow(onChanged: (app: string) => void): void {
+  onAppChanged(onChanged: (app: string) => void): void {
     this.#apps.listeners.add(onChanged);
   }
 
@@ -162,7 +162,7 @@ export class Catalog {
   }
 
   #whyMissing({ reader, listing }: CatalogRegion): string {
-    if (!listing.isRefused) return reader.link.failure ?? "its agents are still catching up";
+    if (!listing.isTooLarge) return reader.link.failure ?? "its agents are still catching up";
     return `the catalog holds at most ${this.#options.machinesMax} machines: point your tools at each region's own agents`;
   }
 }

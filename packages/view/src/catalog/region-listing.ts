@@ -23,7 +23,7 @@ export class RegionListing {
   readonly #addedMs: number;
   /** How long an unreachable region's machines stay listed. */
   readonly #keepMs: number;
-  /** Tells the catalog to add or remove the region's machines. If there are too many, the callback calls `refuse`. */
+  /** Tells the catalog to add or remove the region's machines. If there are too many, the callback calls `unlistAsTooLarge`. */
   readonly #onListedChange: () => void;
   /** Pauses the subscription after the region has turned out to have too many machines. */
   readonly #backoff: OversizeBackoff;
@@ -48,7 +48,7 @@ export class RegionListing {
   }
 
   /** Whether the region is left out because of its size. */
-  get isRefused(): boolean {
+  get isTooLarge(): boolean {
     return this.#backoff.isPaused;
   }
 
@@ -56,7 +56,7 @@ export class RegionListing {
   update(nowMs: number): void {
     this.#backoff.resumeIfDue(nowMs);
     if (this.#backoff.isPaused) return;
-    this.#link.followAll(true); // Subscribes to all apps.
+    this.#link.setSubscribedToAll(true); // Subscribes to all apps.
     this.#updateStatus(nowMs);
     if (this.#status === "known") this.#backoff.noteLoadFinished();
   }
@@ -77,13 +77,13 @@ export class RegionListing {
 
   /** Restarts the subscription, which clears `mirror.isWhole`. A lost region must resend every app to be `known`. */
   #requestEveryAppAgain(): void {
-    this.#link.followAll(false);
-    this.#link.followAll(true);
+    this.#link.setSubscribedToAll(false);
+    this.#link.setSubscribedToAll(true);
   }
 
   #updateDuringLoad(): void {
-    // An agent that has not caught up with its region (`isBehind`) may lack rows, so it counts as not responding.
-    const isResponding = this.#link.failure === undefined && !this.#link.isBehind;
+    // An agent that has not caught up with its region (`isPrimaryCatchingUp`) may lack rows, so it counts as not responding.
+    const isResponding = this.#link.failure === undefined && !this.#link.isPrimaryCatchingUp;
     if (this.#status === "loading" && !isResponding) return this.#setStatus("unknown");
 
     // If an `unknown` region responds again, list its apps as they arrive, so that small apps do not wait for large
@@ -94,12 +94,12 @@ export class RegionListing {
   }
 
   /** Unlists a region that has too many machines, and unsubscribes from it. `update` retries after a long pause. */
-  refuse(nowMs: number): void {
+  unlistAsTooLarge(nowMs: number): void {
     this.#backoff.pause(nowMs);
     // Treat the region like one that could never be reached: `unknown` for the first `keepMs`, and `lost` after that.
     const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;
     this.#setStatus(isNewRegion ? "unknown" : "lost");
-    this.#link.followAll(false);
+    this.#link.setSubscribedToAll(false);
   }
 
   /** Unlists a region that is being removed from the catalog. */

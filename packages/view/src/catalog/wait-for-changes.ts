@@ -13,7 +13,7 @@ export function waitForChanges(link: RegionLink, app: string, clock: Clock, with
   const startMs = clock.monotonicMs();
   const check = (): void => {
     if (confirmedUpToMs(link, app) > startMs || clock.monotonicMs() - startMs >= withinMs) done();
-    else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check)); // A request for no app serves as a ping.
+    else clock.after(ASK_AGAIN_MS, () => link.fetchOrPing(undefined, check)); // A request for no app serves as a ping.
   };
   check();
 }

@@ -28,14 +28,14 @@ export class AllAppsRequest {
   handle(wantsAllApps: boolean): void {
     const request = ++this.#latestRequest;
     const isStillWanted = (): boolean => request === this.#latestRequest;
-    this.#outbox.followAll(wantsAllApps);
+    this.#outbox.setWantsAllApps(wantsAllApps);
     if (!wantsAllApps) return;
     // There is no list of apps on a router, or on an agent that is still catching up with its region.
     const allApps = this.#context.options.source.apps?.();
     allApps?.then(
       (apps) => {
         // A subscriber that has just failed over from another agent lacks only the recent changes, so those go first.
-        if (isStillWanted()) this.#outbox.load([...this.#context.recent.apps(), ...apps]);
+        if (isStillWanted()) this.#outbox.startFullLoad([...this.#context.recent.apps(), ...apps]);
       },
       () => {
         if (isStillWanted()) this.#disconnect();

@@ -40,7 +40,7 @@ export class AppSender {
     const { clock, connection, queue, subscriptions, transfers } = this.#context;
     const nowMs = clock.monotonicMs();
     const queuedMs = queue.remove(app);
-    const wantsAllApps = subscriptions.isListing;
+    const wantsAllApps = subscriptions.wantsAllApps;
     const subscription = wantsAllApps ? subscriptions.getOrAdd(app) : subscriptions.get(app);
     if (subscription === undefined) return; // The subscriber no longer wants the app.
     const topic = subscriptions.joinTopic(app, subscription);
@@ -57,7 +57,7 @@ export class AppSender {
   #sendAsText(app: string, subscription: Subscription, topic: Topic<TopicReader>, unsentSinceMs: number): void {
     const { pacedOutput, subscriptions, transfers, onTransferStarted } = this.#context;
     // There is no update for an unchanged app, unless the subscriber is waiting for a reply (`mustSend`).
-    const update = topic.next(subscription.deliveredVersion, subscription.mustSend);
+    const update = topic.updateSince(subscription.deliveredVersion, subscription.mustSend);
     if (update === undefined) return;
     if (typeof update.text === "string") {
       pacedOutput.send(update.text);

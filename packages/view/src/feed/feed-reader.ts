@@ -99,7 +99,7 @@ export class FeedReader {
    * apps may now hold deleted apps, and only a full reload reveals which. Disconnecting forces that reload.
    */
   changedAll(): void {
-    const subscribesToAllApps = this.#outbox.subscriptions.isListing;
+    const subscribesToAllApps = this.#outbox.subscriptions.wantsAllApps;
     if (subscribesToAllApps) this.#disconnect();
   }
 

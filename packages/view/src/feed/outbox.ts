@@ -18,7 +18,7 @@ import { UpdateQueue } from "./update-queue.js";
 
 /** The inherited field `topics` reports app changes to all outboxes. It delays (throttles) changes of costly apps. */
 export interface OutboxContext extends SubscriptionContext {
-  /** The scheduler. After `turns.ask`, it calls this outbox's `takeTurn`. */
+  /** The scheduler. After `turns.requestTurn`, it calls this outbox's `takeTurn`. */
   readonly turns: Turns;
   /** The connection to the subscriber. */
   readonly output: FeedOutput;
@@ -34,7 +34,7 @@ const FULL_RETRY_MS = 10;
 export class Outbox implements TopicReader, TurnTaker {
   /** Wraps the connection, and limits the data that the subscriber has not acknowledged yet. */
   readonly pacedOutput: PacedOutput;
-  /** The apps that the subscriber wants: single apps by name (`isNamed`), or all apps (`isListing`). */
+  /** The apps that the subscriber wants: single apps by name (`isNamed`), or all apps (`wantsAllApps`). */
   readonly subscriptions: Subscriptions;
   readonly #context: OutboxContext;
   readonly #queue = new UpdateQueue();
@@ -57,13 +57,13 @@ export class Outbox implements TopicReader, TurnTaker {
       subscriptions,
       queue: this.#queue,
       transfers: this.#transfers,
-      onTransferStarted: () => context.turns.ask(this, "bulk"),
+      onTransferStarted: () => context.turns.requestTurn(this, "bulk"),
     });
     this.#fullLoad = new FullLoad(pacedOutput, subscriptions, this.#transfers, (app) => this.#sender.sendApp(app));
   }
 
   /** Queues a change that happened at `sinceMs`. `isLate` is true if throttling has already delayed it. */
-  changed(app: string, sinceMs: number, isLate: boolean): void {
+  queueChange(app: string, sinceMs: number, isLate: boolean): void {
     const transfer = this.#transfers.byApp.get(app);
     if (transfer !== undefined) {
       transfer.changedMs ??= sinceMs; // The change is sent when the transfer finishes.
@@ -72,22 +72,22 @@ export class Outbox implements TopicReader, TurnTaker {
     if (this.#queue.hasChange(app)) return;
     this.#queue.addChange(app, sinceMs, isLate);
     if (this.#queue.isOverflowing) return this.#context.end();
-    this.#context.turns.ask(this, "urgent");
+    this.#context.turns.requestTurn(this, "urgent");
   }
 
   /** Queues the initial state of a newly subscribed app. A few initial states are urgent, but many count as bulk. */
-  mayBegin(app: string): void {
+  queueInitialState(app: string): void {
     this.#queue.addInitialState(app);
-    this.#context.turns.ask(this, this.#queue.hasUrgentInitialStates ? "urgent" : "bulk");
+    this.#context.turns.requestTurn(this, this.#queue.hasUrgentInitialStates ? "urgent" : "bulk");
   }
 
-  /** Starts or stops the subscription to all apps. After starting it, call `load`. */
-  followAll(isAll: boolean): void {
+  /** Starts or stops the subscription to all apps. After starting it, call `startFullLoad`. */
+  setWantsAllApps(isAll: boolean): void {
     this.#fullLoad.cancel();
-    this.subscriptions.setListing(isAll);
+    this.subscriptions.setWantsAllApps(isAll);
   }
 
-  load(apps: Iterable<string>): void {
+  startFullLoad(apps: Iterable<string>): void {
     this.#fullLoad.start(apps);
     this.wake();
   }
@@ -132,8 +132,8 @@ export class Outbox implements TopicReader, TurnTaker {
     if (!hasUrgent && !hasBulk) return;
     if (!this.pacedOutput.hasRoomForUpdate) return; // The subscriber's next acknowledgement calls `wake` again.
     if (output.isFull()) return this.#wakeLater();
-    if (hasUrgent) turns.ask(this, "urgent");
-    if (hasBulk) turns.ask(this, "bulk");
+    if (hasUrgent) turns.requestTurn(this, "urgent");
+    if (hasBulk) turns.requestTurn(this, "bulk");
   }
 
   #wakeLater(): void {
@@ -151,7 +151,7 @@ export class Outbox implements TopicReader, TurnTaker {
    */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
-    // If `topics` is delaying a change of this app, it now calls `changed`, which queues the change.
+    // If `topics` is delaying a change of this app, it now calls `queueChange`, which queues the change.
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sender.sendApp(app);
     if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `sendApp` has rejected the subscription.
@@ -159,7 +159,7 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   wants(app: string): boolean {
-    return this.subscriptions.isListing || this.subscriptions.get(app) !== undefined;
+    return this.subscriptions.wantsAllApps || this.subscriptions.get(app) !== undefined;
   }
 
   /** Returns the age of the oldest queued change. Changes that `lateApps` reports do not count. */

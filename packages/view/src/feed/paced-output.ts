@@ -27,7 +27,7 @@ export class PacedOutput {
     const output = this.#output;
     output.send(line);
     this.#charsSincePiece += line.length;
-    const mark = this.window?.count(line.length);
+    const mark = this.window?.recordSent(line.length);
     if (mark !== undefined) output.send(`{"mark":${mark}}`);
   }
 

@@ -39,7 +39,7 @@ export class Subscriptions {
   }
 
   /** Whether the subscriber subscribes to all apps. */
-  get isListing(): boolean {
+  get wantsAllApps(): boolean {
     return this.#context.topics.listers.has(this.#subscriber.outbox);
   }
 
@@ -70,7 +70,7 @@ export class Subscriptions {
     if (isNewlyNamed) this.#adjustNamedCounts(subscription, 1);
     subscription.kind = kind;
     subscription.mustSend = true; // The subscriber expects a reply, even if the app has not changed.
-    this.#subscriber.outbox.mayBegin(app); // Queues the app's initial state for sending.
+    this.#subscriber.outbox.queueInitialState(app); // Queues the app's initial state for sending.
   }
 
   /** Ends the subscription by name. */
@@ -80,20 +80,20 @@ export class Subscriptions {
     this.#adjustNamedCounts(subscription, -1);
     subscription.kind = "unnamed";
     // A listing subscriber still gets this app. If it holds a copy, keep the subscription, so that patches continue.
-    if (this.isListing && subscription.hasCopyAtSubscriber) return;
+    if (this.wantsAllApps && subscription.hasCopyAtSubscriber) return;
     this.#remove(app, subscription);
   }
 
   /** Starts or ends the subscription to all apps. */
-  setListing(isListing: boolean): void {
+  setWantsAllApps(isListing: boolean): void {
     const { listers } = this.#context.topics;
-    if (isListing === this.isListing) return;
+    if (isListing === this.wantsAllApps) return;
     if (isListing) listers.add(this.#subscriber.outbox);
     else listers.delete(this.#subscriber.outbox);
     for (const [app, subscription] of this.#byApp) {
       // A `records` subscription gets whole rows while the subscriber is listing. Its format has therefore just
       // changed, and the app must be sent again.
-      if (subscription.kind === "records") this.#subscriber.outbox.mayBegin(app);
+      if (subscription.kind === "records") this.#subscriber.outbox.queueInitialState(app);
       if (!subscription.isNamed) this.#remove(app, subscription);
     }
   }
@@ -105,7 +105,7 @@ export class Subscriptions {
   joinTopic(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
     const { options, formatOf } = this.#context;
     const { kind, topic } = subscription;
-    const wantsRows = kind !== "records" || this.isListing;
+    const wantsRows = kind !== "records" || this.wantsAllApps;
     const format = formatOf(wantsRows);
     if (topic?.format.key === format.key) return topic;
     try {

@@ -4,7 +4,7 @@
  *
  * 1. After a change, `read` asks this agent's data source for the app. The reply has a state (`part`) or a `failure`.
  * 2. If subscribers would see a difference, the reply becomes the topic's present version.
- * 3. For each subscriber, `next` takes the version that was delivered last, and returns a patch or the whole state.
+ * 3. For each subscriber, `updateSince` takes the version that was delivered last, and returns a patch or the whole state.
  */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply } from "../wire/messages.js";
@@ -46,7 +46,7 @@ export class Topic<Reader> {
   }
 
   /** False until the source has supplied the app's first state. */
-  get isRead(): boolean {
+  get hasInitialState(): boolean {
     return this.#present !== undefined;
   }
 
@@ -80,7 +80,7 @@ export class Topic<Reader> {
   }
 
   /** The message that brings a subscriber from the delivered version to the present one. */
-  next(delivered: AppVersion | undefined, evenIfUnchanged: boolean): OutgoingUpdate | undefined {
+  updateSince(delivered: AppVersion | undefined, evenIfUnchanged: boolean): OutgoingUpdate | undefined {
     const { clock } = this.#options;
     const present = this.versionToSend(delivered, evenIfUnchanged);
     if (present === undefined) return undefined;

@@ -13,9 +13,9 @@ import { Topic } from "./topic.js";
 
 export interface TopicReader {
   /** Reports that the app changed at `sinceMs`. `isLate` means that the change comes outside the backlog's order. */
-  changed(app: string, sinceMs: number, isLate: boolean): void;
+  queueChange(app: string, sinceMs: number, isLate: boolean): void;
   /** Reports that the app's initial state may now be available. */
-  mayBegin(app: string): void;
+  queueInitialState(app: string): void;
 }
 
 /** The estimated work that each subscriber adds to an update. */
@@ -81,7 +81,7 @@ export class Topics {
     // When a router receives an app's initial state from a region, that is reported as a change too. Subscribers that
     // are waiting for the initial state are notified at once.
     for (const topic of topics) {
-      if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
+      if (!hasInitialState(topic)) for (const reader of topic.readers) reader.queueInitialState(app);
     }
     const isUpdateWanted = this.listers.size > 0 || topics.some(hasInitialState);
     if (!isUpdateWanted) return;
@@ -111,13 +111,13 @@ export class Topics {
     let workMs = 0;
     for (const topic of topics) {
       if (hasInitialState(topic)) topic.read();
-      for (const reader of topic.readers) reader.changed(app, sinceMs, isLate);
+      for (const reader of topic.readers) reader.queueChange(app, sinceMs, isLate);
       // `workedMs` is the time that the topic has spent reading and serialising since the previous update.
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
     this.#trackWithheld(app, topics, sinceMs);
-    for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
+    for (const reader of this.listers) reader.queueChange(app, sinceMs, isLate);
     this.#cooldowns.noteUpdate(app, workMs, topics); // Starts a cooldown if the update was costly.
   }
 
@@ -130,5 +130,5 @@ export class Topics {
 }
 
 function hasInitialState(topic: Topic<TopicReader>): boolean {
-  return topic.isRead;
+  return topic.hasInitialState;
 }

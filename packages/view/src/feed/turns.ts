@@ -28,7 +28,7 @@ export class Turns {
     this.#clock = clock;
   }
 
-  ask(taker: TurnTaker, kind: TurnKind): void {
+  requestTurn(taker: TurnTaker, kind: TurnKind): void {
     const queue = kind === "urgent" ? this.#urgent : this.#bulk;
     queue.add(taker);
     if (!this.#isScheduled) this.#clock.after(0, () => this.#run());

@@ -39,7 +39,7 @@ export class SendWindow {
   }
 
   /** Returns the mark that has to follow these characters, if one is due. */
-  count(chars: number): number | undefined {
+  recordSent(chars: number): number | undefined {
     this.#sentChars += chars;
     if (this.#sentChars - this.#lastMark < PIECE_CHARS) return undefined;
     const nowMs = this.#clock.monotonicMs();

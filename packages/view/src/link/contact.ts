@@ -44,7 +44,7 @@ export class ContactWatch {
   }
 
   /** How long contact with the region has been unbroken. */
-  heardForMs(nowMs: number): number {
+  unbrokenContactMs(nowMs: number): number {
     return nowMs - (this.#heardSinceMs ?? nowMs);
   }
 
@@ -55,7 +55,7 @@ export class ContactWatch {
     const endsExcusedOutage = this.#verdict === "lost" && !this.#mustProveStable;
     if (endsExcusedOutage) this.#excusedOutageEndMs = nowMs;
 
-    const isContactStable = this.heardForMs(nowMs) >= this.#config.returnAfterMs;
+    const isContactStable = this.unbrokenContactMs(nowMs) >= this.#config.returnAfterMs;
     // A region that answers for the first time has not flapped, so it is live at once.
     if (isContactStable || !this.#wasEverHeard) this.#mustProveStable = false;
     this.#verdict = this.#mustProveStable ? "returning" : undefined;

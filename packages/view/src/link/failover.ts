@@ -47,7 +47,7 @@ export class Failover<Part> {
     if (outgoing !== undefined) this.#disconnectOrKeep(outgoing);
     // The mirror requests its apps from the new primary in batches. The reply to a ping names the recently changed
     // apps, so an early ping lets the mirror request those apps first.
-    const hasAppsLeftToRequest = mirror.isResuming;
+    const hasAppsLeftToRequest = mirror.hasAppsLeftToRequest;
     if (hasAppsLeftToRequest) pinger.pingSoon();
   }
 
@@ -55,7 +55,7 @@ export class Failover<Part> {
   #disconnectOrKeep(outgoing: Peer<Part>): void {
     if (outgoing.isBehind) return this.failPeer(outgoing, "it has not caught up");
     // An agent that has caught up can still have flaws, such as a lagging replica, or a region that it cannot reach.
-    if (outgoing.flaws !== 0) return this.failPeer(outgoing, REPLACED);
+    if (outgoing.problemScore !== 0) return this.failPeer(outgoing, REPLACED);
     // `isLoading` means that the peer is still answering a request for all apps. If the link switched back, it would
     // repeat that request, and would mistake the end of the first answer for the end of the second.
     if (outgoing.isLoading) return this.failPeer(outgoing, REPLACED);

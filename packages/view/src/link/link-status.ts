@@ -22,7 +22,7 @@ export abstract class LinkStatus<Part> {
   }
 
   /** Whether the agents are timing out, rather than refusing connections. A request would then fail only slowly. */
-  get isSilent(): boolean {
+  get isTimingOut(): boolean {
     return this.outages.current?.kind === "timed-out";
   }
 
@@ -32,8 +32,8 @@ export abstract class LinkStatus<Part> {
   }
 
   /** How long contact with the region has been unbroken. */
-  get heardForMs(): number {
-    return this.outages.contactWatch?.heardForMs(this.options.clock.monotonicMs()) ?? 0;
+  get unbrokenContactMs(): number {
+    return this.outages.contactWatch?.unbrokenContactMs(this.options.clock.monotonicMs()) ?? 0;
   }
 
   /** Whether the region responds, but the responding agent reaches less than half of the region's agents. */
@@ -42,7 +42,7 @@ export abstract class LinkStatus<Part> {
   }
 
   /** Whether the primary is still catching up with its cluster. Unlike a stale primary, it may lack even old rows. */
-  get isBehind(): boolean {
+  get isPrimaryCatchingUp(): boolean {
     return this.peers.primary?.isBehind === true;
   }
 
@@ -50,7 +50,7 @@ export abstract class LinkStatus<Part> {
   get isIndexUnreliable(): boolean {
     const isPrimaryStale = this.staleness.sinceMs !== undefined;
     const reportsLaggingMember = this.peers.primary?.isUneven === true;
-    return this.isSilent || isPrimaryStale || reportsLaggingMember;
+    return this.isTimingOut || isPrimaryStale || reportsLaggingMember;
   }
 
   /** Whether the primary is responding, has current data, and is not cut off from other agents. */

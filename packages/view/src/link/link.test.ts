@@ -18,7 +18,7 @@ beforeEach(async () => {
   await fleet.seen(router.view, "web");
 });
 
-const web = () => router.view.peek("web");
+const web = () => router.view.subscribeAndRead("web");
 const agent = (n: number): RegionAgent => must(agents[n - 1], "an agent");
 const isSending = (n: number): boolean => agent(n).sent.some((line) => line.startsWith('{"app"'));
 const ALL = ["iad-1", "iad-2", "iad-3", "iad-4", "iad-5"];
@@ -157,10 +157,10 @@ test.each([
   fleet.set("running", ...ALL);
   if (news === "heartbeat") fleet.regions.set("iad", { ...must(fleet.regions.get("iad"), "iad"), generation: 2 });
   else fleet.fib.set("web", [{ region: "iad", class: "serving", generation: 2, highWater: 1n }]);
-  router.source.onRoutes("web");
+  router.source.onIndexEntriesChanged("web");
   const lists = new Set<string>();
   for (let ms = 0; ms < 5000; ms++) {
-    lists.add(`${idsOf(web())?.includes("a")} ${idsOf(worker.peek("web"))?.includes("a")}`);
+    lists.add(`${idsOf(web())?.includes("a")} ${idsOf(worker.subscribeAndRead("web"))?.includes("a")}`);
     await fleet.clock.run(1);
   }
   expect([...lists]).toEqual(["true true"]);
@@ -179,7 +179,7 @@ test("an agent that its region no longer names is left", async () => {
 test("a write that never arrives leaves the answer unknown, and the link working", async () => {
   const placement = await fleet.resolve(router, "nobody", { wait: { origin: "o", version: 1 } });
   expect(placement).toMatchObject({ result: "unknown", hasWaited: false });
-  expect(router.links.to("iad").failure).toBeUndefined();
+  expect(router.links.getOrOpen("iad").failure).toBeUndefined();
 });
 
 test("a placement from the view is given again until it changes, or is too old", async () => {
@@ -215,7 +215,7 @@ test("the link stays with its agent if all are cut off", async () => {
 async function followMany(view: View): Promise<void> {
   const apps = Array.from({ length: 3000 }, (_, n) => `app-${n}`);
   for (const app of apps) fleet.place("iad", app, "a");
-  for (const app of apps) view.peek(app);
+  for (const app of apps) view.subscribeAndRead(app);
   await fleet.clock.run(8000);
 }
 
@@ -225,8 +225,8 @@ test("of many followed apps, those that changed while their agent froze arrive f
   fleet.set("frozen", "iad-1");
   fleet.place("iad", "app-0", "b");
   await fleet.clock.run(1500);
-  expect(idsOf(router.view.peek("app-0"))).toEqual(["b"]);
-  expect(router.view.peek("app-1").ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(1500);
+  expect(idsOf(router.view.subscribeAndRead("app-0"))).toEqual(["b"]);
+  expect(router.view.subscribeAndRead("app-1").ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(1500);
 });
 
 test("a worker's ages include the time for which its router waits for apps from a new agent", async () => {
@@ -237,7 +237,7 @@ test("a worker's ages include the time for which its router waits for apps from 
   await followMany(worker);
   fleet.set("frozen", "iad-1");
   await fleet.clock.run(3000);
-  expect(worker.peek("app-1").ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(1500);
+  expect(worker.subscribeAndRead("app-1").ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(1500);
   await fleet.clock.run(10_000);
-  expect(worker.peek("app-1").ageMs(fleet.clock.monotonicMs())).toBeLessThan(1000);
+  expect(worker.subscribeAndRead("app-1").ageMs(fleet.clock.monotonicMs())).toBeLessThan(1000);
 });

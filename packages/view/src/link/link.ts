@@ -1,6 +1,6 @@
 /**
- * A link connects a router to a region, or a worker to the routers. Callers use it to subscribe to an app (`follow`),
- * or to fetch an app once (`ask`). `Part` is the type of one app's state.
+ * A link connects a router to a region, or a worker to the routers. Callers use it to subscribe to an app (`subscribe`),
+ * or to fetch an app once (`fetchOrPing`). `Part` is the type of one app's state.
  *
  * Of the agents at the other end, one is the primary, which sends the subscribed apps. If it disconnects, or stays
  * silent while another agent responds, the link fails over, and requests all apps again from the new primary.
@@ -44,7 +44,7 @@ export class Link<Part> extends LinkStatus<Part> {
     // During a failover, the former primary still sends apps too, so a request to unsubscribe must go to both
     // primaries.
     const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
-    this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
+    this.mirror = new Mirror({ ...options, sendToBothPrimaries: tellAll, resumingMax: options.config.resumingMax });
 
     // Network events enter here. The callbacks run only later, so they can use components that are created below.
     this.peers = new Peers(options, {
@@ -83,15 +83,15 @@ export class Link<Part> extends LinkStatus<Part> {
   }
 
   /** Subscribes to the app. `saved` is a cached state from before this process restarted, if there is one. */
-  follow(app: string, wantsAllColumns: boolean, saved?: SavedEntry<Part>): void {
-    if (this.mirror.follows(app, wantsAllColumns)) return;
-    this.mirror.follow(app, wantsAllColumns, this.options.clock.monotonicMs(), saved);
+  subscribe(app: string, wantsAllColumns: boolean, saved?: SavedEntry<Part>): void {
+    if (this.mirror.isSubscribed(app, wantsAllColumns)) return;
+    this.mirror.subscribe(app, wantsAllColumns, this.options.clock.monotonicMs(), saved);
     this.wake();
     // Without a saved state, the caller has nothing to serve. If the agents have been refusing connections, ping them
     // now: they may be back, and another refusal takes no time. After the ping, notify the app's listeners, so that
     // they stop waiting if the ping has failed.
     if (saved === undefined && this.outages.current?.kind === "refused")
-      this.ask(undefined, () => this.mirror.notify(app));
+      this.fetchOrPing(undefined, () => this.mirror.notify(app));
   }
 
   /**
@@ -103,8 +103,8 @@ export class Link<Part> extends LinkStatus<Part> {
     return this.#handover.startMs(generation, clock) + config.handoverMs;
   }
 
-  followAll(isAll: boolean): void {
-    this.mirror.followAll(isAll);
+  setSubscribedToAll(isAll: boolean): void {
+    this.mirror.setSubscribedToAll(isAll);
     this.wake();
   }
 
@@ -117,7 +117,7 @@ export class Link<Part> extends LinkStatus<Part> {
    * Fetches the app's current state, or without `app`, just pings. `done` is never called before this returns.
    * `wait` names a write that the agent must have received before it responds.
    */
-  ask(app: string | undefined, done: Caller<Part>["done"], wait?: string): void {
+  fetchOrPing(app: string | undefined, done: Caller<Part>["done"], wait?: string): void {
     this.wake();
     if (wait === undefined) this.#rounds.askInBatch({ app, done });
     else this.#rounds.askAfterWrite({ app, done }, wait);
@@ -133,7 +133,7 @@ export class Link<Part> extends LinkStatus<Part> {
     this.peers.disconnectSilent(nowMs);
     // Once the new primary has sent every app, the former one is no longer needed.
     if (this.mirror.hasResumed) this.#failover.dropFormerPrimary();
-    this.mirror.retry(nowMs);
+    this.mirror.retryFailedApps(nowMs);
   }
 
   #disconnect(): void {

@@ -34,7 +34,7 @@ export abstract class MirrorAges {
   readonly #lags = new ReportedLags();
 
   /** Records the lags from the response to a ping that was sent at `sentMs`. */
-  confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
+  recordPingResponse(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
     // The second argument is normally 0. If an earlier ping has confirmed a later time, the cache stays at that time,
@@ -60,7 +60,7 @@ export abstract class MirrorAges {
   }
 
   /** Returns a slow region's extra lag, which callers add to `ageMs`. It is 0 for other regions. */
-  slowerMs(region: string): number {
+  extraLagMs(region: string): number {
     return this.#lags.extraMsByRegion?.get(region) ?? 0;
   }
 

@@ -17,7 +17,7 @@ export interface MirrorEntry<Part> extends EntryAge {
   failure: string | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
-  /** True if the app is subscribed by name (`follow`), and not only as one of all apps (`followAll`). */
+  /** True if the app is subscribed by name (`follow`), and not only as one of all apps (`setSubscribedToAll`). */
   isFollowed: boolean;
   /** Since when all columns of the app's rows have been wanted. Undefined while the endpoint columns are enough. */
   rowsSinceMs: number | undefined;
@@ -40,7 +40,7 @@ export interface MirrorOptions<Part> {
   /** The most apps that are requested from a new primary at a time. */
   readonly resumingMax: number;
   /** Sends a request to the primary, and to a former primary that is still connected. */
-  readonly tellAll: (request: LinkRequest) => void;
+  readonly sendToBothPrimaries: (request: LinkRequest) => void;
   /**
    * Returns the number of machines in a part. Undefined if the part only says, for example, that there is no such app.
    */
@@ -92,7 +92,7 @@ export class Mirror<Part> extends MirrorAges {
 
   // 1. Subscribing.
 
-  follows(app: string, wantsAllColumns: boolean): boolean {
+  isSubscribed(app: string, wantsAllColumns: boolean): boolean {
     const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return false;
     const followsAllColumns = entry.rowsSinceMs !== undefined;
@@ -103,7 +103,7 @@ export class Mirror<Part> extends MirrorAges {
    * Subscribes to an app, or switches it between all columns and only the endpoint columns. The present part stays
    * until the new format arrives.
    */
-  follow(app: string, wantsAllColumns: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
+  subscribe(app: string, wantsAllColumns: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
     const entry = this.entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
     entry.rowsSinceMs = wantsAllColumns ? nowMs : undefined;
@@ -116,22 +116,22 @@ export class Mirror<Part> extends MirrorAges {
   }
 
   /** Ends the subscription that `follow` began. */
-  drop(app: string): void {
+  unsubscribe(app: string): void {
     const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return;
     entry.isFollowed = false;
     this.#retries.delete(app);
-    this.#options.tellAll({ drop: app });
+    this.#options.sendToBothPrimaries({ drop: app });
     this.#forgetUnlessWanted(app, entry);
     this.resumption.finish(app);
   }
 
-  followAll(isAll: boolean): void {
+  setSubscribedToAll(isAll: boolean): void {
     if (isAll === this.#followsAllApps) return;
     this.#followsAllApps = isAll;
     this.isWhole = false;
     if (isAll) this.#sendToPrimary?.({ all: true });
-    else this.#options.tellAll({ all: false });
+    else this.#options.sendToBothPrimaries({ all: false });
     for (const [app, entry] of this.entries) this.#forgetUnlessWanted(app, entry);
   }
 
@@ -166,7 +166,7 @@ export class Mirror<Part> extends MirrorAges {
   // 2. Storing what the primary sends.
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
-  take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
+  storeReply({ app, part, failure }: AppReply<Part>, nowMs: number): void {
     this.resumption.finish(app);
     const entry = this.entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
     if (entry === undefined) return; // The app was unsubscribed while this reply was on its way.
@@ -208,7 +208,7 @@ export class Mirror<Part> extends MirrorAges {
   }
 
   /** Requests failed apps again once their pause is over. */
-  retry(nowMs: number): void {
+  retryFailedApps(nowMs: number): void {
     this.#retries.requestDue(nowMs);
   }
 
@@ -238,7 +238,7 @@ export class Mirror<Part> extends MirrorAges {
   }
 
   /** Whether some apps have not been requested from the new primary yet. */
-  get isResuming(): boolean {
+  get hasAppsLeftToRequest(): boolean {
     return this.resumption.hasQueuedApps;
   }
 
@@ -248,7 +248,7 @@ export class Mirror<Part> extends MirrorAges {
   }
 
   /** Stores an update from the former primary, unless the new primary has sent the app. The entry stays stale. */
-  takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
+  storeFromFormerPrimary({ app, part }: AppReply<Part>, nowMs: number): void {
     const entry = this.entries.get(app);
     if (part === undefined || entry?.isFollowed !== true) return;
     const isStale = entry.staleSinceMs !== undefined;
@@ -261,7 +261,7 @@ export class Mirror<Part> extends MirrorAges {
    * Handles the primary's message that it has sent all its apps. An app that only the former primary sent no longer
    * exists, so its entry is deleted, unless the app is subscribed by name.
    */
-  takeWhole(): void {
+  finishFullLoad(): void {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
     for (const [app, entry] of this.entries) {

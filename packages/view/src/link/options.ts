@@ -9,7 +9,7 @@ import type { Connect, KnownPlace } from "../wire/messages.js";
 import type { Columns } from "../wire/parts.js";
 import type { MirrorOptions } from "./mirror.js";
 
-export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "tellAll"> {
+export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "sendToBothPrimaries"> {
   readonly clock: Clock;
   readonly config: LinkConfig;
   readonly connect: Connect<Part>;

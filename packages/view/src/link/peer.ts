@@ -53,7 +53,7 @@ export class Peer<Part> {
   excluded: readonly string[] | undefined;
   /** The agent's cluster no longer lists it. */
   isUnlisted = false;
-  /** Since when the agent has had `flaws`, or Infinity if it has none. */
+  /** Since when the agent has had `problemScore`, or Infinity if it has none. */
   flawedSinceMs = Infinity;
 
   constructor(api: string) {
@@ -65,7 +65,7 @@ export class Peer<Part> {
   }
 
   /** The number of problems that the agent has. A link prefers the agent with fewer. */
-  get flaws(): number {
+  get problemScore(): number {
     const reportedProblems = this.unreached + (this.isStale ? 1 : 0);
     if (reportedProblems) return reportedProblems;
     return this.isUnlisted ? UNLISTED_FLAWS : 0;
@@ -116,7 +116,7 @@ export class Peer<Part> {
     if ("mark" in message) return this.send({ got: message.mark });
     let reply: LinkReply<Part> | undefined;
     try {
-      reply = receiver.take(message);
+      reply = receiver.reassemble(message);
     } catch (thrown) {
       return events.onClosed(this, `it sent an invalid reply: ${messageOf(thrown)}`);
     }
@@ -141,7 +141,7 @@ export class Peer<Part> {
    * Removes an answered request, and returns when it was sent, or undefined for an unknown id. `isTypical` is false for
    * a connection's first response, whose round-trip time includes the handshakes.
    */
-  takeAnswered(requestId: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
+  removePendingRequest(requestId: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
     const sentMs = this.#sentMsByRequest.get(requestId);
     if (sentMs === undefined) return undefined;
     const isTypical = this.#hasAnswered;
@@ -159,12 +159,12 @@ export class Peer<Part> {
     this.unreached = unreached;
     this.excluded = status.excluded ?? this.excluded;
     this.hasRollCall = status.witnessed === true;
-    this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
+    this.flawedSinceMs = this.problemScore === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     if (this.isBehind) return;
     // A response from an agent that has caught up ends the backoff.
     this.#failuresInARow = 0;
     // An agent with problems is ranked as if it had just failed, so that the link tries another agent next.
-    this.failedMs = this.flaws === 0 ? -Infinity : nowMs;
+    this.failedMs = this.problemScore === 0 ? -Infinity : nowMs;
   }
 
   fail(reason: string, nowMs: number): void {

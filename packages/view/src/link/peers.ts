@@ -74,9 +74,9 @@ export class Peers<Part> {
     if (peer.isBehind) return false; // The peer has not caught up with its cluster.
     if (primary === undefined || primary.isBehind) return true;
     if (!this.isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
-    // `flaws` counts an agent's problems, such as a stale replica or unreachable regions.
+    // `problemScore` counts an agent's problems, such as a stale replica or unreachable regions.
     const hasPrimaryHadTimeToRecover = nowMs - primary.flawedSinceMs >= compareEveryMs;
-    return peer.flaws < primary.flaws && hasPrimaryHadTimeToRecover;
+    return peer.problemScore < primary.problemScore && hasPrimaryHadTimeToRecover;
   }
 
   /** Whether there is a primary, and it has kept this link waiting for at most `withinMs` plus a round trip. */

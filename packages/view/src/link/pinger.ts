@@ -59,7 +59,7 @@ export class Pinger<Part> {
     if (pauseMs === undefined) return disconnect();
     this.#pingAfter(pauseMs);
     // After a switch of agents, `recent` asks which apps have changed lately, so that these can be requested first.
-    rounds.ping(mirror.isResuming ? { recent: true } : {});
+    rounds.ping(mirror.hasAppsLeftToRequest ? { recent: true } : {});
     this.#lookForBetterAgent(nowMs);
   }
 

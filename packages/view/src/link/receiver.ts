@@ -29,7 +29,7 @@ export class Receiver<Part> {
   #bufferedChars = 0;
 
   /** Returns the reply that this message completes, if any. Throws if the message does not fit the earlier ones. */
-  take(message: Message<Part>): LinkReply<Part> | undefined {
+  reassemble(message: Message<Part>): LinkReply<Part> | undefined {
     if ("forget" in message) {
       const app = message.forget;
       this.#bases.delete(app);

@@ -55,13 +55,13 @@ export class ReplyHandler<Part> {
     const nowMs = peer.heardMs; // When this reply arrived.
     if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
     // Just after a switch, the former primary may still update the apps that the new one has not sent yet.
-    if (failover.isFormerPrimary(peer) && "app" in reply) return mirror.takeFromFormer(reply, nowMs);
+    if (failover.isFormerPrimary(peer) && "app" in reply) return mirror.storeFromFormerPrimary(reply, nowMs);
     if (peer !== peers.primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
-      mirror.take(reply, nowMs); // Stores the app's state in the cache.
+      mirror.storeReply(reply, nowMs); // Stores the app's state in the cache.
     } else if ("whole" in reply) {
-      mirror.takeWhole(); // Deletes the cached apps that the primary has not sent.
+      mirror.finishFullLoad(); // Deletes the cached apps that the primary has not sent.
       onStatusChange();
     }
   }
@@ -69,7 +69,7 @@ export class ReplyHandler<Part> {
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
     const { failover, peers, rounds } = this.#link;
     const requestId = answer.answered;
-    const request = peer.takeAnswered(requestId); // Removes the request from the peer's pending requests.
+    const request = peer.removePendingRequest(requestId); // Removes the request from the peer's pending requests.
     if (request === undefined) return;
 
     // Each restore raises a region's generation. A peer with a lower generation still has the old data, so reject it.
@@ -99,7 +99,7 @@ export class ReplyHandler<Part> {
     }
 
     // The round passes a good response to its callers. Otherwise, it tries the next peer.
-    if (round !== undefined) rounds.takeAnswer(round, peer, answer, request.sentMs);
+    if (round !== undefined) rounds.deliverOrTryNextPeer(round, peer, answer, request.sentMs);
   }
 
   #isOlderThanCache({ stale_ms: staleMs }: Answer<Part>, sentMs: number): boolean {
@@ -112,9 +112,9 @@ export class ReplyHandler<Part> {
     if (peer !== peers.primary) failover.switchTo(peer);
     // After a switch, the apps that have changed in the last seconds are requested first.
     mirror.prioritize(answer.recent ?? []);
-    mirror.confirm(sentMs, answer); // The cache is current up to `sentMs`, minus the lag that the peer reports.
-    this.#cacheCurrentAtMs = peer.isBehind || peer.flaws > 0 ? -Infinity : sentMs;
-    const hasStalenessChanged = staleness.take(sentMs, answer);
+    mirror.recordPingResponse(sentMs, answer); // The cache is current up to `sentMs`, minus the lag that the peer reports.
+    this.#cacheCurrentAtMs = peer.isBehind || peer.problemScore > 0 ? -Infinity : sentMs;
+    const hasStalenessChanged = staleness.update(sentMs, answer);
     const hasReachabilityChanged = outages.noteResponse();
     if (hasStalenessChanged || hasReachabilityChanged) onStatusChange();
   }

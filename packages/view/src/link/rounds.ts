@@ -78,7 +78,7 @@ export class Rounds<Part> {
   }
 
   /** Ends the round if the response is good, and otherwise asks the next agent. */
-  takeAnswer(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
+  deliverOrTryNextPeer(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
     if (!round.awaited.has(peer)) return;
     if (answer.failure === undefined && !peer.isBehind) return this.deliver(round, peer, answer);
     this.keepAsFallback(round, { peer, answer, sentMs }, "it has not caught up");

@@ -24,7 +24,7 @@ export class Staleness {
   }
 
   /** Processes the response to a request that was sent at `sentMs`. Returns whether `sinceMs` has changed. */
-  take(sentMs: number, { stale_ms: staleMs }: AgentStatus): boolean {
+  update(sentMs: number, { stale_ms: staleMs }: AgentStatus): boolean {
     const before = this.sinceMs;
     if (staleMs === undefined) {
       this.sinceMs = undefined;

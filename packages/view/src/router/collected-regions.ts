@@ -3,19 +3,19 @@
  * (the snapshot). If `shop` runs in iad and fra, `add` is called for both. Nothing is requested here, because the
  * connection (link) to each region caches the app's state in its `mirror`.
  */
-import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
-import type { Composed, Need } from "../app-snapshot.js";
+import type { PlannedRequest, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
+import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { MirrorEntry } from "../link/mirror.js";
-import { regionAgeOf } from "../sources/ages.js";
+import { regionAgeFunction } from "../sources/ages.js";
 import {
-  agesOf as delaysOf,
-  answerOf as liveAnswer,
-  keptUntilMs,
-  partFor as flagIncompleteRows,
+  delaysOf,
+  liveAnswer,
+  lastKnownExpiryMs,
+  flagIncompleteRows,
   type RegionLink,
-  unreachable as unreachableAnswer,
+  unreachableAnswer,
 } from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
 import { availabilityOf } from "./region-availability.js";
@@ -36,22 +36,22 @@ export class CollectedRegions {
   /** The regions from which the app has only just been requested, and whose reply may still arrive. */
   readonly awaited = new Set<string>();
   /** For each live region, a function that computes how far this router currently lags behind it. */
-  readonly liveAges: Composed["ageMs"][] = [];
+  readonly liveAges: SnapshotData["ageMs"][] = [];
   /** When the snapshot has to be rebuilt even if nothing changes. */
   expiresAtMs = Infinity;
   readonly #app: string;
   /** Whether the caller needs the machines' whole rows, or only the columns for endpoint lists. */
-  readonly #need: Need;
+  readonly #need: DetailLevel;
   readonly #options: CollectOptions;
 
-  constructor(app: string, need: Need, options: CollectOptions) {
+  constructor(app: string, need: DetailLevel, options: CollectOptions) {
     this.#app = app;
     this.#need = need;
     this.#options = options;
   }
 
   /** Adds the region `ask.region` as awaited, live or unreachable, depending on what its link has cached. */
-  add(ask: Ask, link: RegionLink): void {
+  add(ask: PlannedRequest, link: RegionLink): void {
     const { clock, viewConfig } = this.#options;
     const entry = link.mirror.get(this.#app);
     const nowMs = clock.monotonicMs();
@@ -77,7 +77,7 @@ export class CollectedRegions {
     const machinesWithAge = liveAnswer(region, stateForCaller, agentDelays);
     this.answers.push(machinesWithAge);
     // The router's lag behind the agent changes with every ping, so it is computed whenever the snapshot is served.
-    const computeRouterLag = regionAgeOf(link.mirror, entry, region);
+    const computeRouterLag = regionAgeFunction(link.mirror, entry, region);
     this.liveAges.push(computeRouterLag);
   }
 
@@ -85,14 +85,14 @@ export class CollectedRegions {
    * Adds an unreachable region. Its answer includes the last known machines for up to `silentKeepMs`. The snapshot must
    * expire at the end of that time, so that those machines are removed.
    */
-  #addUnreachable(ask: Ask, link: RegionLink, reason: string, nowMs: number): void {
+  #addUnreachable(ask: PlannedRequest, link: RegionLink, reason: string, nowMs: number): void {
     const { config } = this.#options;
     const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
     const answer = unreachableAnswer(ask, reason, link, retention);
     this.answers.push(answer);
     const lastKnownMachines = answer.outcome === "unreachable" ? answer.last : undefined;
     if (lastKnownMachines === undefined) return;
-    const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1; // `keptUntilMs` is inclusive.
+    const machinesExpireAtMs = lastKnownExpiryMs(ask, link, retention) + 1; // `lastKnownExpiryMs` is inclusive.
     this.expireBy(machinesExpireAtMs);
   }
 
@@ -102,7 +102,7 @@ export class CollectedRegions {
 
   /** Returns the lookup's plan, with the awaited regions moved from its lists of regions to ask into `missing`. */
   withoutAwaited(plan: Plan): Plan {
-    const isSettled = ({ region }: Ask): boolean => !this.awaited.has(region);
+    const isSettled = ({ region }: PlannedRequest): boolean => !this.awaited.has(region);
     const missing = [...plan.missing];
     for (const region of this.awaited) missing.push({ region, reason: AWAITED });
     return { ...plan, asks: plan.asks.filter(isSettled), fallback: plan.fallback.filter(isSettled), missing };

@@ -54,7 +54,7 @@ function isRegionAtFault(region: string, options: RegionLinkOptions, allLinks: L
   const { clock, config, linkConfig, map } = options;
   const { regions, isStale: mayHaveMissedHeartbeats = false } = map();
   const { ageMs: heartbeatAgeMs } = gradeOf(regions.get(region), clock.now(), config);
-  // `heardForMs` is how long a link has had unbroken contact. It is 0 for the failed link, so only other links count.
-  const hasSteadyLink = [...allLinks.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
+  // `unbrokenContactMs` is how long a link has had unbroken contact. It is 0 for the failed link, so only other links count.
+  const hasSteadyLink = [...allLinks.values()].some(({ link }) => link.unbrokenContactMs >= linkConfig.lostAfterMs);
   return hasSteadyLink && !mayHaveMissedHeartbeats && heartbeatAgeMs >= linkConfig.lostAfterMs;
 }

@@ -47,5 +47,5 @@ function startGracePeriodIfRestored(link: RegionLink, heartbeat: LastHeartbeat):
 
 /** Tests the link with a request that names no app. */
 function ping(link: RegionLink): void {
-  link.ask(undefined, () => undefined);
+  link.fetchOrPing(undefined, () => undefined);
 }

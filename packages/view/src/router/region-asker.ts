@@ -6,10 +6,16 @@
  * 2. Skip the region if it is timing out. If fra is down, the client gets iad's machines without waiting for fra.
  * 3. Send the region a request.
  */
-import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
+import type { PlannedRequest, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { AskResult } from "../link/round.js";
-import { agesOf, answerOf, partFor, unreachable, whyReplaced } from "../sources/region-answers.js";
+import {
+  delaysOf,
+  liveAnswer,
+  flagIncompleteRows,
+  unreachableAnswer,
+  whyOutdatedByRestore,
+} from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { RegionLinks } from "./region-links.js";
 
@@ -40,7 +46,7 @@ export class RegionAsker {
    */
   askAll(
     plan: Plan,
-    asks: readonly Ask[],
+    asks: readonly PlannedRequest[],
     progress: "found" | "not-found",
     done: (answers: readonly RegionAnswer[]) => void,
   ): void {
@@ -51,7 +57,8 @@ export class RegionAsker {
       if (answers.length === asks.length) done(answers);
     };
     if (asks.length === 0) return done(answers);
-    const canOtherRegionAnswer = progress === "found" || asks.some(({ region }) => !links.to(region).isSilent);
+    const canOtherRegionAnswer =
+      progress === "found" || asks.some(({ region }) => !links.getOrOpen(region).isTimingOut);
     for (const ask of asks) {
       const answer = this.#cachedOrSkippedAnswer(plan, ask, canOtherRegionAnswer);
       if (answer === undefined) this.#sendRequest(plan, ask, onAnswer, clock.monotonicMs());
@@ -60,12 +67,12 @@ export class RegionAsker {
   }
 
   /** Returns the answer for option 1 or 2, or undefined if the region must be asked. */
-  #cachedOrSkippedAnswer(plan: Plan, ask: Ask, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
+  #cachedOrSkippedAnswer(plan: Plan, ask: PlannedRequest, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
     const { keptMaxMs: cacheAgeMaxMs } = plan;
     const mayUseCache = cacheAgeMaxMs > 0;
     const cached = mayUseCache ? this.cachedAnswer(plan, ask) : undefined;
     if (cached !== undefined) return cached;
-    const { isSilent: isTimingOut, failure = "" } = this.#options.links.to(ask.region);
+    const { isTimingOut, failure = "" } = this.#options.links.getOrOpen(ask.region);
     if (!isTimingOut) return undefined;
     // A request would probably time out too. Skip the region if the client still gets something useful: another
     // region's answer, or this region's last known machines, provided that the client accepts cached data.
@@ -76,8 +83,11 @@ export class RegionAsker {
   }
 
   /** Returns an answer from the cache, if the cached state has whole rows, is still updated, and is recent enough. */
-  cachedAnswer({ app, keptMaxMs: cacheAgeMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
-    const link = this.#options.links.to(region);
+  cachedAnswer(
+    { app, keptMaxMs: cacheAgeMaxMs }: Plan,
+    { region, generation }: PlannedRequest,
+  ): RegionAnswer | undefined {
+    const link = this.#options.links.getOrOpen(region);
     const cache = link.mirror;
     const entry = cache.get(app);
     const nowMs = this.#options.clock.monotonicMs();
@@ -88,10 +98,10 @@ export class RegionAsker {
     const isStillUpdated = link.whyStale(entry, nowMs) === undefined;
     if (!isStillUpdated) return undefined;
     const ageMs = cache.ageMs(entry, nowMs);
-    return ageMs <= cacheAgeMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
+    return ageMs <= cacheAgeMaxMs ? liveAnswer(region, entry.part, delaysOf(link, entry, nowMs, ageMs)) : undefined;
   }
 
-  #sendRequest(plan: Plan, ask: Ask, onAnswer: (answer: RegionAnswer) => void, beganMs: number): void {
+  #sendRequest(plan: Plan, ask: PlannedRequest, onAnswer: (answer: RegionAnswer) => void, beganMs: number): void {
     const { clock, links, onAsked } = this.#options;
     const onResult = (result: AskResult<RegionPart>): void => {
       // `result.api` is the agent that responded. If none did, the result has only a `failure`.
@@ -109,11 +119,11 @@ export class RegionAsker {
     };
     // A client can ask the region to wait for a write, identified by its agent (`origin`) and number (`version`).
     const awaitedWrite = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
-    links.to(ask.region).ask(plan.app, onResult, awaitedWrite);
+    links.getOrOpen(ask.region).fetchOrPing(plan.app, onResult, awaitedWrite);
   }
 
   /** Converts a request's result to the region's answer. Without a valid app state, the answer is `unreachable`. */
-  #answerFromResponse(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
+  #answerFromResponse(plan: Plan, ask: PlannedRequest, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
     if (result.api === undefined) return this.#unreachableAnswer(plan, ask, result.failure);
     const { reply, isUnsent, waited: ownsAwaitedWrite, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
     if (reply?.part === undefined) {
@@ -121,25 +131,25 @@ export class RegionAsker {
       return this.#unreachableAnswer(plan, ask, reply?.failure ?? whyNoState);
     }
     // A state from before the region's last restore does not count as an answer.
-    const replacedReason = whyReplaced(ask, reply.part);
+    const replacedReason = whyOutdatedByRestore(ask, reply.part);
     if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
     const ages = {
       linkMs: 0, // The agent has just responded, so this router does not lag behind it.
       heldMs: nowMs - arrivedMs, // How long the state has been in this router's cache.
       staleMs: replicaLagMs, // The agent's lag behind the rest of its region.
     };
-    // The client expects whole rows, so `partFor` flags the state if its rows are incomplete.
-    return answerOf(ask.region, partFor("rows", reply.part), ages, ownsAwaitedWrite);
+    // The client expects whole rows, so `flagIncompleteRows` flags the state if its rows are incomplete.
+    return liveAnswer(ask.region, flagIncompleteRows("rows", reply.part), ages, ownsAwaitedWrite);
   }
 
   /**
    * Returns an `unreachable` answer, with the region's last known machines unless they are older than `silentKeepMs`.
    */
-  #unreachableAnswer({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
+  #unreachableAnswer({ app }: Plan, ask: PlannedRequest, reason: string): RegionAnswer {
     const { clock, config, links } = this.#options;
     const link = links.find(ask.region);
     if (link === undefined) return { region: ask.region, outcome: "unreachable", reason };
-    return unreachable(ask, reason, link, {
+    return unreachableAnswer(ask, reason, link, {
       app,
       need: "rows",
       nowMs: clock.monotonicMs(),

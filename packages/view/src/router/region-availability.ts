@@ -2,15 +2,15 @@
  * A router answers lookups from a cache of what each region has sent about an app. This file decides whether a lookup
  * can use one region's cached state, has to wait for it, or must treat the region as unreachable.
  */
-import type { Ask } from "@patina/placement";
-import type { Need } from "../app-snapshot.js";
+import type { PlannedRequest } from "@patina/placement";
+import type { DetailLevel } from "../app-snapshot.js";
 import type { MirrorEntry } from "../link/mirror.js";
-import { type RegionLink, rowsAwaitedUntilMs, whyReplaced } from "../sources/region-answers.js";
+import { type RegionLink, rowsAwaitedUntilMs, whyOutdatedByRestore } from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
 
 interface CachedApp {
   /** The region's entry in the lookup's plan. Its `generation` reveals a state from before the region was restored. */
-  readonly ask: Ask;
+  readonly ask: PlannedRequest;
   /** The connection to the region. */
   readonly link: RegionLink;
   /** The app's entry in that connection's cache. */
@@ -26,11 +26,11 @@ type Availability =
  * Returns whether the region is awaited, live or unreachable for this app. `need` is `rows` if the lookup wants all
  * columns of the app's machines. `timeoutMs` is how long to wait for requested data.
  */
-export function availabilityOf(cached: CachedApp, need: Need, timeoutMs: number, nowMs: number): Availability {
+export function availabilityOf(cached: CachedApp, need: DetailLevel, timeoutMs: number, nowMs: number): Availability {
   const { ask, link, entry } = cached;
   const appState = entry.part;
   // The state is stale if its changes have stopped arriving, or if it predates the region's last restore.
-  const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, appState);
+  const staleReason = link.whyStale(entry, nowMs) ?? whyOutdatedByRestore(ask, appState);
 
   if (link.isAwaited(entry)) {
     // The cache has no state yet. Wait for the state, which was requested at `atMs`.

@@ -5,7 +5,7 @@
  * A lookup's result can change although no app has: if fra's heartbeats stop, fra is ranked lower. So four times a
  * second, `reconcile` looks for such changes, and tells the listeners which cached apps to rebuild.
  */
-import { gradeOf, isPartial, type Location, type RouterView } from "@patina/placement";
+import { gradeOf, isMapMissingAppsOf, type Location, type RouterView } from "@patina/placement";
 import type { Cancel } from "../clock.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import type { RegionLink } from "../sources/region-answers.js";
@@ -66,7 +66,7 @@ export class RegionLinks {
   }
 
   /** The input for planning a lookup: the index, together with what each link has observed of its region. */
-  get view(): RouterView {
+  get index(): RouterView {
     return {
       ...this.#options.map(),
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
@@ -88,13 +88,15 @@ export class RegionLinks {
   }
 
   /** Returns the link to a region in the index, and creates it if necessary. */
-  to(region: string): RegionLink {
+  getOrOpen(region: string): RegionLink {
     return (this.#linked.get(region) ?? this.#openLink(region)).link;
   }
 
-  /** Like `to`, but returns undefined instead of creating a link to a region that is not in the index. */
+  /** Like `getOrOpen`, but returns undefined instead of creating a link to a region that is not in the index. */
   find(region: string): RegionLink | undefined {
-    return this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.to(region) : undefined);
+    return (
+      this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.getOrOpen(region) : undefined)
+    );
   }
 
   /** Adds a listener for apps that may have changed. It gets undefined when the index's reliability changes. */
@@ -114,7 +116,7 @@ export class RegionLinks {
     this.#cancelCheck?.();
     this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
     this.unheard = this.#unheardRegions.check(currentIndex(), clock.now());
-    const view = this.view;
+    const view = this.index;
     const now = clock.now();
     // `expected` has all regions that may publish to the index, even those that have never sent a heartbeat.
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
@@ -178,5 +180,5 @@ export class RegionLinks {
 
 /** Whether the index has as many apps as the region's heartbeat counts, and the region is not silent or lagging. */
 function seemsFullyIndexed(view: RouterView, region: string, link: RegionLink): boolean {
-  return !isPartial(view, region) && !link.isIndexUnreliable;
+  return !isMapMissingAppsOf(view, region) && !link.isIndexUnreliable;
 }

@@ -8,7 +8,7 @@
 import type { RegionLinks } from "./region-links.js";
 
 export class RegionalSubscriptions {
-  /** The apps for which every column is needed. A change takes effect at the app's next `subscribeIn`. */
+  /** The apps for which every column is needed. A change takes effect at the app's next `subscribeOnlyIn`. */
   readonly needingRows = new Set<string>();
   readonly #links: RegionLinks;
   readonly #regionsByApp = new Map<string, readonly string[]>();
@@ -32,25 +32,26 @@ export class RegionalSubscriptions {
   }
 
   /** Subscribes to the app in the planned regions and in those that are being relayed, and unsubscribes elsewhere. */
-  subscribeIn(app: string, planned: readonly string[]): void {
+  subscribeOnlyIn(app: string, planned: readonly string[]): void {
     const relayed = this.#relayed.get(app);
     const regions = relayed === undefined ? planned : [...new Set([...planned, ...relayed])];
-    for (const region of this.regions(app)) if (!regions.includes(region)) this.#links.find(region)?.mirror.drop(app);
-    for (const region of regions) this.#links.find(region)?.follow(app, this.needingRows.has(app));
+    for (const region of this.regions(app))
+      if (!regions.includes(region)) this.#links.find(region)?.mirror.unsubscribe(app);
+    for (const region of regions) this.#links.find(region)?.subscribe(app, this.needingRows.has(app));
     this.#regionsByApp.set(app, regions);
   }
 
   unsubscribe(app: string): void {
-    this.subscribeIn(app, []);
+    this.subscribeOnlyIn(app, []);
     this.#regionsByApp.delete(app);
   }
 
-  relay(app: string, region: string): void {
+  startRelay(app: string, region: string): void {
     this.#relayed.set(app, [...(this.#relayed.get(app) ?? []), region]);
-    this.subscribeIn(app, this.regions(app));
+    this.subscribeOnlyIn(app, this.regions(app));
   }
 
-  /** The region stays subscribed until the next `subscribeIn` leaves it out. */
+  /** The region stays subscribed until the next `subscribeOnlyIn` leaves it out. */
   endRelay(app: string, region: string): void {
     const regions = this.#relayed.get(app) ?? [];
     if (regions.length > 1) this.#relayed.set(app, regions.toSpliced(regions.indexOf(region), 1));

@@ -36,7 +36,7 @@ export interface CachedPlacement {
 export interface ResolverOptions extends RegionAskerOptions {
   /** Plans which regions to ask. */
   readonly source: RouterSource;
-  /** The router's cache of apps. Reading an app with `peek` subscribes to its changes. */
+  /** The router's cache of apps. Reading an app with `subscribeAndRead` subscribes to its changes. */
   readonly view: View;
 }
 
@@ -56,7 +56,7 @@ export class Resolver {
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
     const plan = source.plan(app, options);
-    const stopWaiting = view.admitWaiting(); // Counts this request towards the limit on waiting requests.
+    const stopWaiting = view.acquireWaitingSlot(); // Counts this request towards the limit on waiting requests.
     const finish = (answers: readonly RegionAnswer[]): void => {
       stopWaiting();
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
@@ -98,12 +98,12 @@ export class Resolver {
     const { links } = this.#options;
     const { planVersion } = links;
     const cached = placement.regions.map(({ region }) => {
-      const { mirror } = links.to(region); // The connection to each region caches that region's apps in a `mirror`.
+      const { mirror } = links.getOrOpen(region); // The connection to each region caches that region's apps in a `mirror`.
       return { mirror, entry: mirror.get(app) };
     });
     return (nowMs) => {
       // The placement is outdated if the app has changed, or the router would now choose or order regions differently.
-      if (!snapshot.isCurrent(nowMs) || links.planVersion !== planVersion) return undefined;
+      if (!snapshot.touchAndCheckServable(nowMs) || links.planVersion !== planVersion) return undefined;
       const ages = cached.map(({ mirror, entry }) => (entry === undefined ? Infinity : mirror.ageMs(entry, nowMs)));
       return ages.every((ageMs) => ageMs <= maxMs) ? ages : undefined;
     };
@@ -117,7 +117,7 @@ export class Resolver {
   #trySubscribe({ app, asks }: Plan): AppSnapshot | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
     try {
-      return this.#options.view.peek(app);
+      return this.#options.view.subscribeAndRead(app);
     } catch (thrown) {
       if (asAppError(thrown).code !== "too-many") throw thrown;
       return undefined;

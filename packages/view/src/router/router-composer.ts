@@ -3,8 +3,8 @@
  * `shop` over the connections (links) to both regions, and merges the machines that they have sent so far. It never
  * waits: if fra has not responded yet, the result is marked as pending, and is built again when fra responds.
  */
-import { type Ask, type Correction, correctionsOf, mergeRegions, type Plan } from "@patina/placement";
-import type { Composed, Need } from "../app-snapshot.js";
+import { type PlannedRequest, type Correction, correctionsOf, mergeRegions, type Plan } from "@patina/placement";
+import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
 import { snapshotAgeFunction } from "../sources/snapshot-age.js";
 import { CollectedRegions, type CollectOptions } from "./collected-regions.js";
 import type { FallbackRegions } from "./fallback-regions.js";
@@ -35,7 +35,7 @@ export class RouterComposer {
   }
 
   /** Returns the app's result from the regions in `plan`. `need` says whether the result must have whole rows. */
-  compose(app: string, need: Need, plan: Plan): Composed {
+  compose(app: string, need: DetailLevel, plan: Plan): SnapshotData {
     const responses = new CollectedRegions(app, need, this.#options);
     if (plan.unasked.length > 0) responses.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
 
@@ -49,28 +49,28 @@ export class RouterComposer {
     return this.#merge(app, plan, responses);
   }
 
-  #subscribeAndCollect(app: string, ask: Ask, responses: CollectedRegions): void {
-    const link = this.#options.links.to(ask.region);
+  #subscribeAndCollect(app: string, ask: PlannedRequest, responses: CollectedRegions): void {
+    const link = this.#options.links.getOrOpen(ask.region);
     // All clients of the app share one subscription, so it has whole rows if any client needs them.
     const wantsAllColumns = this.#subscriptions.needingRows.has(app);
-    link.follow(app, wantsAllColumns);
+    link.subscribe(app, wantsAllColumns);
     responses.add(ask, link);
   }
 
   /** Makes `asked` the only regions in which the app is subscribed, which cancels subscriptions from earlier plans. */
-  #replaceSubscribedRegions(app: string, asked: readonly Ask[]): void {
+  #replaceSubscribedRegions(app: string, asked: readonly PlannedRequest[]): void {
     const regions = asked.map(({ region }) => region);
-    this.#subscriptions.subscribeIn(app, regions);
+    this.#subscriptions.subscribeOnlyIn(app, regions);
   }
 
-  #merge(app: string, plan: Plan, responses: CollectedRegions): Composed {
+  #merge(app: string, plan: Plan, responses: CollectedRegions): SnapshotData {
     const { clock, links, onCorrection } = this.#options;
     // A region whose first response is still awaited is taken out of the plan, and reported as missing.
     const answeredPlan = responses.withoutAwaited(plan);
     const now = clock.now();
     const placement = mergeRegions(answeredPlan, responses.answers, now);
     for (const correction of correctionsOf(answeredPlan, responses.answers)) onCorrection(correction);
-    const indexedAppNames = links.view.fib.names;
+    const indexedAppNames = links.index.fib.names;
     return {
       placement,
       isPending: responses.awaited.size > 0,

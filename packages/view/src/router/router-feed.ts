@@ -10,7 +10,7 @@ import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import { Feed } from "../feed/feed.js";
 import type { FeedSource, AppFormat } from "../feed/source.js";
-import { aged } from "../sources/ages.js";
+import { withAddedAge } from "../sources/ages.js";
 import type { View } from "../view.js";
 import type { AnyPart, AppReply, KnownPlace } from "../wire/messages.js";
 import { hasColumns } from "../wire/parts.js";
@@ -25,7 +25,7 @@ export interface RouterFeedOptions {
   readonly view: View;
   /** The router's connections to the regions. */
   readonly links: RegionLinks;
-  readonly source: Pick<RouterSource, "relay" | "endRelay">;
+  readonly source: Pick<RouterSource, "startRelay" | "endRelay">;
   readonly config: ViewConfig;
 }
 
@@ -57,7 +57,7 @@ export class RouterFeed implements FeedSource {
       config,
       // A name that is not an app, such as a typo, has a smaller quota. The router can be sure of that only once its
       // index of apps (`links.view`) is completely loaded.
-      isUnknown: (app) => !view.isKnown(app) && links.view.complete,
+      isUnknown: (app) => !view.isKnown(app) && links.index.complete,
       onChanged: (app) => this.feed.changed(app),
     });
   }
@@ -65,7 +65,7 @@ export class RouterFeed implements FeedSource {
   /** Subscribes a worker (`reader`) to an app. Each worker may use only its share of the router's subscriptions. */
   hold(app: string, format: AppFormat, reader: object): void {
     this.#heldApps.hold(app, this.#detailFor(format), reader);
-    if (format.only !== undefined) this.#options.source.relay(app, format.only);
+    if (format.only !== undefined) this.#options.source.startRelay(app, format.only);
   }
 
   release(app: string, format: AppFormat, reader: object): void {
@@ -78,14 +78,20 @@ export class RouterFeed implements FeedSource {
     const { clock, links, view } = this.#options;
     // Read the cache even for a relay, which ignores the result. After reporting one change, the cache reports no more
     // until the app is read again, so the relay would otherwise stop getting updates.
-    const { placement, isPending, hasPartialMap, names, madeMs: cachedAtMs } = view.peek(app, this.#detailFor(format));
+    const {
+      placement,
+      isPending,
+      hasPartialMap,
+      names,
+      madeMs: cachedAtMs,
+    } = view.subscribeAndRead(app, this.#detailFor(format));
     if (format.only !== undefined) return relayedReply(links.find(format.only), app, clock.monotonicMs());
     if (isPending) return undefined;
 
     // Leave out the worker's own region. The other regions' data has aged in the cache, so add that time to its age.
     const isOtherRegion = ({ region }: { readonly region: string }): boolean => region !== format.without;
     const cachedForMs = clock.monotonicMs() - cachedAtMs;
-    const regions = placement.regions.filter(isOtherRegion).map((region) => aged(region, cachedForMs));
+    const regions = placement.regions.filter(isOtherRegion).map((region) => withAddedAge(region, cachedForMs));
     // `blind` tells the worker that the app may run in further regions. `names` has other spellings of its name.
     const optionalFields = {
       ...(hasPartialMap ? { blind: true as const } : {}),

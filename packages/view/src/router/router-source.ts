@@ -2,11 +2,11 @@
  * Supplies the data for a router's in-memory cache of apps (its view). The router's index says only that `shop` is in
  * iad and fra, so the router subscribes to `shop` over its connections (links) to those regions.
  *
- * The view calls `want` when clients start or stop using an app, and `compose` to get the app's machines. It calls
+ * The view calls `setSubscription` when clients start or stop using an app, and `compose` to get the app's machines. It calls
  * `compose` again after `onChanged` has reported the app.
  */
 import { type Plan, planResolve, type ResolveOptions, type RouterConfig, type Switches } from "@patina/placement";
-import type { Composed, Need, ViewSource } from "../app-snapshot.js";
+import type { SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.js";
 import { AppInvalidator } from "./app-invalidator.js";
 import { FallbackRegions } from "./fallback-regions.js";
 import type { RegionLinks } from "./region-links.js";
@@ -36,7 +36,7 @@ export class RouterSource implements ViewSource {
   }
 
   /** Sets whether clients need the app's whole `rows` or only its endpoints. Undefined unsubscribes from the app. */
-  want(app: string, need: Need | undefined): void {
+  setSubscription(app: string, need: DetailLevel | undefined): void {
     const subscriptions = this.#subscriptions;
     if (need === "rows") subscriptions.needingRows.add(app);
     else subscriptions.needingRows.delete(app);
@@ -45,12 +45,12 @@ export class RouterSource implements ViewSource {
       this.#fallback.forget(app);
     } else {
       // Repeat the existing subscriptions, so that the regions send the columns that are now needed.
-      subscriptions.subscribeIn(app, subscriptions.regions(app));
+      subscriptions.subscribeOnlyIn(app, subscriptions.regions(app));
     }
   }
 
   /** Subscribes to the app in the regions where it may run, and combines what they have sent so far. */
-  compose(app: string, need: Need): Composed {
+  compose(app: string, need: DetailLevel): SnapshotData {
     const plan = this.plan(app, {}, { instancesMax: this.#options.viewConfig.appMachinesMax });
     return this.#composer.compose(app, need, plan);
   }
@@ -74,11 +74,11 @@ export class RouterSource implements ViewSource {
   }
 
   /** Handles a change in the regions that the index lists for an app. */
-  onRoutes(app: string): void {
+  onIndexEntriesChanged(app: string): void {
     // If a subscribed app has spread to syd, subscribe to it in syd now, before a client asks.
     if (this.#subscriptions.has(app)) {
       const regions = this.#indexEntriesOf(app).map(({ region }) => region);
-      this.#subscriptions.subscribeIn(app, regions);
+      this.#subscriptions.subscribeOnlyIn(app, regions);
     }
     // A change to `Api.shop` also affects DNS lookups of the related names `api.shop` and `shop`.
     this.#invalidator.invalidateWithRelatedNames(app);
@@ -88,8 +88,8 @@ export class RouterSource implements ViewSource {
    * Subscribes to the app in one region, even if the index does not list that region for the app. This serves a worker
    * that reads its own region through this router, because its replica is stale.
    */
-  relay(app: string, region: string): void {
-    this.#subscriptions.relay(app, region);
+  startRelay(app: string, region: string): void {
+    this.#subscriptions.startRelay(app, region);
   }
 
   endRelay(app: string, region: string): void {
@@ -103,7 +103,7 @@ export class RouterSource implements ViewSource {
   /**
    * Whether the cache has the app's machines from an unreachable region. If dropped, they could not be fetched again.
    */
-  isLastKnown(app: string): boolean {
+  isIrreplaceable(app: string): boolean {
     const { clock, config, links } = this.#options;
     const nowMs = clock.monotonicMs();
     return this.#subscriptions.regions(app).some((region) => {
@@ -134,9 +134,9 @@ export class RouterSource implements ViewSource {
     return this.#options.links.columns;
   }
 
-  /** The router's index of apps and regions. Despite its name, `links.view` is not the cache of apps. */
-  get #index(): RegionLinks["view"] {
-    return this.#options.links.view;
+  /** The router's index of apps and regions. Despite its name, `links.index` is not the cache of apps. */
+  get #index(): RegionLinks["index"] {
+    return this.#options.links.index;
   }
 
   /** One entry for each region that the index lists for the app. */

@@ -28,7 +28,7 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   const { sharedMs, slow } = summariseLags(workingLinks, nowMs);
 
   const problems: { behind?: true; unreached?: number; slow?: typeof slow } = {};
-  if (!links.view.complete) problems.behind = true; // The router's map of apps to regions is incomplete.
+  if (!links.index.complete) problems.behind = true; // The router's map of apps to regions is incomplete.
   if (unreached > 0) problems.unreached = unreached;
   if (slow.length > 0) problems.slow = slow;
   // `generation` counts a region's restores. It does not apply to a router, which always sends 0.

@@ -19,7 +19,7 @@ export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions,
 
 export interface Router {
   readonly links: RegionLinks;
-  /** The caller must call `source.onRoutes` whenever an app's entries in the index change. */
+  /** The caller must call `source.onIndexEntriesChanged` whenever an app's entries in the index change. */
   readonly source: RouterSource;
   readonly view: View;
   readonly resolver: Resolver;

@@ -17,7 +17,7 @@ export type LinkAge = (nowMs: number, wanted?: readonly string[]) => number;
  * Builds the age function for a link to one region. Do not inline this: a closure created in the caller would retain
  * all the caller's variables for as long as the app is subscribed.
  */
-export function regionAgeOf(
+export function regionAgeFunction(
   mirror: Mirror<RegionPart>,
   entry: Readonly<MirrorEntry<RegionPart>>,
   region: string,
@@ -30,7 +30,7 @@ export function regionAgeOf(
  * behind, and the router reports syd as 3 s slower than the other regions. The app is then 4 s old for a request that
  * wants syd, and 1 s old for other requests.
  */
-export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): LinkAge {
+export function fleetAgeFunction(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): LinkAge {
   return (nowMs, wanted) => {
     const appRegions = entry.part?.regions ?? [];
     if (appRegions.length === 0) return mirror.ageMs(entry, nowMs);
@@ -39,7 +39,7 @@ export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntr
     for (const { region } of appRegions) {
       if (!isWanted(region, wanted)) continue;
       hasWantedRegion = true;
-      extraLagMs = Math.max(extraLagMs, mirror.slowerMs(region));
+      extraLagMs = Math.max(extraLagMs, mirror.extraLagMs(region));
     }
     // If the app runs only in unwanted regions, the link's age is irrelevant.
     return hasWantedRegion ? mirror.ageMs(entry, nowMs) + extraLagMs : 0;
@@ -52,6 +52,6 @@ function isWanted(region: string, wanted: readonly string[] | undefined): boolea
 }
 
 /** Adds `byMs` to a region's age. An age of 0 stays 0, because it means that the region is sending its changes. */
-export function aged<T extends PlacedRegion>(region: T, byMs: number): T {
+export function withAddedAge<T extends PlacedRegion>(region: T, byMs: number): T {
   return region.ageMs === 0 ? region : { ...region, ageMs: Math.ceil(region.ageMs + byMs) };
 }

@@ -6,10 +6,10 @@
  * The input is a "part", which is the app's state in the region. One of the region's agents sends parts over a
  * connection (`link`), and `link.mirror` caches them.
  */
-import type { Ask, RegionAnswer } from "@patina/placement";
+import type { PlannedRequest, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
 import type { MirrorEntry } from "../link/mirror.js";
-import type { Need } from "../app-snapshot.js";
+import type { DetailLevel } from "../app-snapshot.js";
 import type { AnyPart, RegionPart } from "../wire/messages.js";
 import { agentLagMs, type Delays } from "./agent-lag.js";
 
@@ -27,7 +27,7 @@ const STALE_AGENT_REASON = "its agent may lack changes of its region";
  * Returns the answer of a region that has sent `part`. If the client asked the lookup to wait for a write,
  * `hasAwaitedWrite` says whether this region has the write.
  */
-export function answerOf(region: string, part: RegionPart, delays: Delays, hasAwaitedWrite?: boolean): RegionAnswer {
+export function liveAnswer(region: string, part: RegionPart, delays: Delays, hasAwaitedWrite?: boolean): RegionAnswer {
   const { generation } = part; // It increases each time the region is restored from a backup.
   const waitResult = hasAwaitedWrite === undefined ? {} : { hasWaited: hasAwaitedWrite };
   const isAgentStale = delays.staleMs > 0;
@@ -49,7 +49,7 @@ export function answerOf(region: string, part: RegionPart, delays: Delays, hasAw
  * - `heldMs`: how long the part has been in our cache.
  * - `staleMs`: how long the agent may have been missing its region's changes.
  */
-export function agesOf(link: RegionLink, entry: CacheEntry, nowMs: number, linkMs = 0): Delays {
+export function delaysOf(link: RegionLink, entry: CacheEntry, nowMs: number, linkMs = 0): Delays {
   return { linkMs, heldMs: nowMs - entry.atMs, staleMs: link.staleness.msAt(nowMs) };
 }
 
@@ -89,7 +89,7 @@ export function sizeOfRegionPart(part: RegionPart): number | undefined {
 export interface RetentionOptions {
   readonly app: string;
   /** `rows` if the caller needs every column. */
-  readonly need: Need;
+  readonly need: DetailLevel;
   readonly nowMs: number;
   /** The age at which an unreachable region's machines are dropped. */
   readonly keepMs: number;
@@ -99,23 +99,32 @@ export interface RetentionOptions {
  * Returns the answer for a region that does not respond. The answer includes the region's last known machines, unless
  * they have expired. `ask` names the region and its current generation.
  */
-export function unreachable(ask: Ask, reason: string, link: RegionLink, retention: RetentionOptions): RegionAnswer {
+export function unreachableAnswer(
+  ask: PlannedRequest,
+  reason: string,
+  link: RegionLink,
+  retention: RetentionOptions,
+): RegionAnswer {
   const { app, need, nowMs } = retention;
   const withoutMachines = { region: ask.region, outcome: "unreachable", reason } as const;
   const entry = link.mirror.get(app);
   if (entry?.part === undefined) return withoutMachines;
-  if (nowMs > keptUntilMs(ask, link, retention)) return withoutMachines;
+  if (nowMs > lastKnownExpiryMs(ask, link, retention)) return withoutMachines;
 
   // The machines are as old as the agent's last confirmation, or older if the agent's own lag is greater.
   const sinceLastConfirmedMs = link.mirror.ageMs(entry, nowMs);
-  const agentBehindRegionMs = agentLagMs(entry.part, agesOf(link, entry, nowMs));
+  const agentBehindRegionMs = agentLagMs(entry.part, delaysOf(link, entry, nowMs));
   const ageMs = Math.max(sinceLastConfirmedMs, agentBehindRegionMs);
-  const lastKnownMachines = machinesIn(partFor(need, entry.part));
+  const lastKnownMachines = machinesIn(flagIncompleteRows(need, entry.part));
   return { ...withoutMachines, last: { ...lastKnownMachines, ageMs } };
 }
 
 /** Returns the time at which an app's last known machines expire. */
-export function keptUntilMs(ask: Ask, link: RegionLink, { app, nowMs, keepMs }: RetentionOptions): number {
+export function lastKnownExpiryMs(
+  ask: PlannedRequest,
+  link: RegionLink,
+  { app, nowMs, keepMs }: RetentionOptions,
+): number {
   const entry = link.mirror.get(app);
   if (entry?.part === undefined || isAppAbsent(entry.part)) return NOTHING_TO_KEEP;
   const untilMs = nowMs + keepMs - link.mirror.ageMs(entry, nowMs);
@@ -124,12 +133,12 @@ export function keptUntilMs(ask: Ask, link: RegionLink, { app, nowMs, keepMs }: 
 }
 
 /** Returns a reason to treat the region as unreachable if the cached part predates the region's latest restore. */
-export function whyReplaced(ask: Ask, part: RegionPart | undefined): string | undefined {
+export function whyOutdatedByRestore(ask: PlannedRequest, part: RegionPart | undefined): string | undefined {
   const isReplaced = part !== undefined && predatesRestore(part, ask);
   return isReplaced ? `generation ${ask.generation} has not answered yet` : undefined;
 }
 
-function predatesRestore(part: RegionPart, { generation: currentGeneration }: Ask): boolean {
+function predatesRestore(part: RegionPart, { generation: currentGeneration }: PlannedRequest): boolean {
   return part.generation < currentGeneration;
 }
 
@@ -141,7 +150,7 @@ function predatesRestore(part: RegionPart, { generation: currentGeneration }: As
  * - The region has left out the long values of a very large app. The part then arrives with the warning.
  * - We have subscribed to only some columns. The warning is then added here.
  */
-export function partFor(need: Need, part: RegionPart): RegionPart {
+export function flagIncompleteRows(need: DetailLevel, part: RegionPart): RegionPart {
   if (need === "rows") return hasOnlySomeColumns(part) ? { ...part, shortened: true } : part;
   const { shortened, ...withoutWarning } = part;
   return shortened === undefined ? part : withoutWarning;

@@ -4,7 +4,7 @@
  * - the present delay of the connections (links) over which the app's changes arrive.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { Composed } from "../app-snapshot.js";
+import type { SnapshotData } from "../app-snapshot.js";
 import type { LinkAge } from "./ages.js";
 
 /**
@@ -17,7 +17,7 @@ export function snapshotAgeFunction(
   regions: readonly PlacedRegion[],
   builtAtMs: number,
   linkAges: readonly LinkAge[],
-): Composed["ageMs"] {
+): SnapshotData["ageMs"] {
   // A region that is known only from the routers' index has no machines that could be out of date.
   const outdatedRegions = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   // With one link and no outdated region, there is nothing to combine.

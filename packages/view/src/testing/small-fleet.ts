@@ -19,7 +19,7 @@ import { type Router, startRouter } from "../router/router.js";
 import type { RouterMap } from "../router/region-links.js";
 import type { OwnRegion } from "../worker/own-region.js";
 import { WorkerSource } from "../worker/worker-source.js";
-import type { Need, AppSnapshot } from "../app-snapshot.js";
+import type { DetailLevel, AppSnapshot } from "../app-snapshot.js";
 import { View } from "../view.js";
 
 export class VirtualClock implements Clock {
@@ -149,7 +149,7 @@ export class SmallFleet {
       app,
       rows.length === 0 ? others : [...others, { region, class: "serving", generation: 1, highWater: 1n }],
     );
-    for (const { source } of this.routers) source.onRoutes(app);
+    for (const { source } of this.routers) source.onIndexEntriesChanged(app);
   }
 
   /** It is served as `router-1`, `router-2`, … `index` gives it another map than the fleet's. */
@@ -206,8 +206,8 @@ export class SmallFleet {
   }
 
   /** Lets time pass until the answer has come. */
-  async seen(view: View, app: string, need?: Need): Promise<AppSnapshot> {
-    return this.#await((done) => view.settled(app, done, need));
+  async seen(view: View, app: string, need?: DetailLevel): Promise<AppSnapshot> {
+    return this.#await((done) => view.whenLoaded(app, done, need));
   }
 
   async resolve({ resolver }: Router, app: string, options: ResolveOptions = {}): Promise<Placement> {

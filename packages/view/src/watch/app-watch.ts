@@ -12,7 +12,7 @@ import {
   type KnownApp,
   type Missing,
   type PlacedRegion,
-  type Question,
+  type EndpointSelection,
   type Viewpoint,
 } from "@patina/placement";
 import { EventHistory, type GapNotice, type WatchLine } from "./event-history.js";
@@ -59,7 +59,7 @@ export class AppWatch {
   readonly #history: EventHistory;
   readonly #config: WatchConfig;
   /** Selects the endpoints that the watchers want. */
-  readonly #endpointQuery: Question;
+  readonly #endpointQuery: EndpointSelection;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
   /** Set only while it is unknown whether the app exists. Lists the regions whose data is missing. */
@@ -73,7 +73,7 @@ export class AppWatch {
   #cachedSnapshot: WatchLine | undefined;
 
   /** `epoch` is a unique id that goes into every token, so that tokens from other watches can be recognised. */
-  constructor(app: string, epoch: string, config: WatchConfig, question: Question = {}) {
+  constructor(app: string, epoch: string, config: WatchConfig, question: EndpointSelection = {}) {
     assert(config.historyMax >= 1, "some history is kept");
     this.app = app;
     this.#history = new EventHistory(epoch, config.historyMax);

@@ -12,7 +12,7 @@
  * Rows are sent either whole, or as "short records" with only the columns that endpoints need.
  * `ops/guide/inside/answers.md#the-link` describes the exchange, and design decision 61 gives the reasons.
  */
-import type { DownWorkers, Moves, Out } from "@patina/endpoints";
+import type { DownWorkers, Moves, OutOfService } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";
 
 // What the subscriber sends.
@@ -169,7 +169,7 @@ export interface RegionPart {
   /** The machines that are moving to or from another region, so that a subscriber lists each only once. */
   readonly moves?: Moves;
   /** Other reasons to avoid machines, such as a drain or an expired lease. */
-  readonly out?: Out;
+  readonly out?: OutOfService;
   /**
    * The address of each worker's agent, by worker. A worker is listed only if one of its machines has a different
    * address than the agent. Sent only with whole rows.

@@ -11,7 +11,7 @@ import { withOwnLeases } from "./own-leases.js";
 import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
 
 /** Returns the corrected state, or the same `relayed` object if nothing needs correcting. */
-export function amended(relayed: AppState, knowledge: LocalKnowledge): AppState {
+export function withLocalCorrections(relayed: AppState, knowledge: LocalKnowledge): AppState {
   const { worker, own: inReplica } = knowledge;
   // 1. Add what the worker has written since it was cut off.
   let state = withOwnWrites(relayed, knowledge);

@@ -10,11 +10,11 @@
 import { WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel } from "../clock.js";
 import type { ViewConfig } from "../config.js";
-import type { Composed } from "../app-snapshot.js";
-import { regionAgeOf } from "../sources/ages.js";
+import type { SnapshotData } from "../app-snapshot.js";
+import { regionAgeFunction } from "../sources/ages.js";
 import type { RegionLink } from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
-import { amended } from "./amend.js";
+import { withLocalCorrections } from "./amend.js";
 import type { OwnRegion } from "./own-region.js";
 import { createRelayLink, type RelayLinkOptions } from "./relay-link.js";
 
@@ -33,7 +33,7 @@ export interface Borrowed {
    */
   readonly staleMs: number;
   /** Computes the link's delay. Even a healthy link has some delay, which does not count as staleness. */
-  readonly ageMs: Composed["ageMs"];
+  readonly ageMs: SnapshotData["ageMs"];
 }
 
 /**
@@ -56,7 +56,7 @@ export class BorrowedRegion {
   readonly #statuses = new Map<string, BorrowStatus>();
   readonly #listeners = new Set<(app: string) => void>();
   /**
-   * The connection to the routers, which exists only while the replica is stale. `link.follow(app)` subscribes to an
+   * The connection to the routers, which exists only while the replica is stale. `link.subscribe(app)` subscribes to an
    * app. The borrowed copy then arrives in the link's cache, as `link.mirror.get(app).part`.
    */
   #link: RegionLink | undefined;
@@ -78,7 +78,7 @@ export class BorrowedRegion {
   }
 
   /** Whether borrowing is possible now, because a router reaches an agent of the region that is up to date. */
-  get isCurrent(): boolean {
+  get canBorrow(): boolean {
     return this.#link?.isCurrent === true;
   }
 
@@ -93,7 +93,7 @@ export class BorrowedRegion {
     if (!isCheckScheduled) this.#checkReplica(); // This opens the link if the replica has been stale for long enough.
     // Request the app, unless borrowing is impossible or the app is already subscribed.
     if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
-    this.#link.follow(app, WHOLE_ROWS);
+    this.#link.subscribe(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
   }
 
@@ -101,7 +101,7 @@ export class BorrowedRegion {
     const remainingHolders = (this.#holdCounts.get(app) ?? 0) - 1;
     if (remainingHolders > 0) return void this.#holdCounts.set(app, remainingHolders);
     this.#holdCounts.delete(app);
-    this.#link?.mirror.drop(app);
+    this.#link?.mirror.unsubscribe(app);
     if (this.#statuses.delete(app)) this.#notify(app);
   }
 
@@ -120,19 +120,19 @@ export class BorrowedRegion {
     const nowMs = clock.monotonicMs();
     const fromRouter = withCurrentAge(entry.part, entry.atMs, nowMs);
 
-    // The region may think that this worker is dead, and lack its latest writes. `amended` corrects both from the
+    // The region may think that this worker is dead, and lack its latest writes. `withLocalCorrections` corrects both from the
     // replica. A drained or removed worker skips that, so that it does not put its own machines back into service.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isWorkerOutOfService
       ? fromRouter
-      : amended(fromRouter, { worker: own.worker, rules, own: stateInReplica, hasWritten });
-    const includesReplicaData = part !== fromRouter; // `amended` returns the same object if it has nothing to add.
+      : withLocalCorrections(fromRouter, { worker: own.worker, rules, own: stateInReplica, hasWritten });
+    const includesReplicaData = part !== fromRouter; // `withLocalCorrections` returns the same object if it has nothing to add.
 
     // The result is as stale as the worst source that went into it.
     let staleMs = 0;
     if (status === "kept") staleMs = Math.max(staleMs, this.#borrowedStaleMs(app, nowMs));
     if (includesReplicaData) staleMs = Math.max(staleMs, this.#replicaStaleMs);
-    return { part, staleMs, ageMs: regionAgeOf(link.mirror, entry, own.name) };
+    return { part, staleMs, ageMs: regionAgeFunction(link.mirror, entry, own.name) };
   }
 
   close(): void {
@@ -169,7 +169,8 @@ export class BorrowedRegion {
   #updateAllApps(): void {
     // Subscribe only once a router reaches an agent that is current. If a partition has left both halves of the region
     // stale, subscriptions would only add load to the routers.
-    if (this.#link?.isCurrent === true) for (const app of this.#holdCounts.keys()) this.#link.follow(app, WHOLE_ROWS);
+    if (this.#link?.isCurrent === true)
+      for (const app of this.#holdCounts.keys()) this.#link.subscribe(app, WHOLE_ROWS);
     const wasOutOfService = this.#isWorkerOutOfService;
     this.#isWorkerOutOfService = this.#isListedAsOutOfService();
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.

@@ -17,7 +17,7 @@ export interface KeptRegion extends PlacedRegion {
  * Returns `next` with the regions that it lacks copied from `before`. A region is copied only if the router cannot
  * reach it, or may not know of it because its index is incomplete (`blind`). The copy expires at the age `keepMs`.
  */
-export function carryOver(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
+export function withLastKnownRegions(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
   // A region whose source is `index` is only known to have the app, and comes without machines.
   const reported = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
   const carried = before.part.regions.flatMap((previous) => {

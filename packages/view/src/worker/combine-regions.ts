@@ -3,8 +3,8 @@
  * `absent` only if every region is accounted for. For example, if iad does not have `shop` and no router responds, a
  * worker in iad answers `unknown`.
  */
-import { isWhole, type PlacedRegion } from "@patina/placement";
-import type { Composed } from "../app-snapshot.js";
+import { hasAllMachineData, type PlacedRegion } from "@patina/placement";
+import type { SnapshotData } from "../app-snapshot.js";
 import type { OtherRegions } from "./other-regions.js";
 
 /** `regions` are all those in which the app was found. `own.failure` is set if the own region may have more. */
@@ -13,12 +13,12 @@ export function combineRegions(
   regions: readonly PlacedRegion[],
   own: { readonly name: string; readonly failure: string | undefined },
   others: OtherRegions,
-): Composed["placement"] {
+): SnapshotData["placement"] {
   const missing = [...others.missing];
   if (own.failure !== undefined) missing.unshift({ region: own.name, reason: own.failure });
   const knowsWhereAppMayRun = others.isWhole === true;
   // A region is not whole if the app is so large that the region has left out machines or values.
-  const complete = knowsWhereAppMayRun && missing.length === 0 && regions.every(isWhole);
+  const complete = knowsWhereAppMayRun && missing.length === 0 && regions.every(hasAllMachineData);
   if (regions.length > 0) return { app, result: "found", complete, regions, missing };
   return { app, result: complete ? "absent" : "unknown", complete, regions, missing };
 }

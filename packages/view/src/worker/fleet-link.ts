@@ -8,7 +8,7 @@ import type { LinkConfig } from "../config.js";
 import { Link } from "../link/link.js";
 import type { AnyPart, Connect, FleetPart, KnownPlace } from "../wire/messages.js";
 import type { Columns } from "../wire/parts.js";
-import { carryOver } from "./carry-over.js";
+import { withLastKnownRegions } from "./carry-over.js";
 import type { OwnRegion } from "./own-region.js";
 
 export interface FleetLinkOptions {
@@ -46,9 +46,9 @@ export function createFleetLink(
       return channel;
     },
     sizeOf: ({ regions }) => regions.reduce((sum, { instances }) => sum + instances.length, 0),
-    // The worker may switch to a newly started router that has never seen an unreachable region's machines. `carryOver`
+    // The worker may switch to a newly started router that has never seen an unreachable region's machines. `withLastKnownRegions`
     // then copies those machines from the previous state.
-    merge: (next, before) => carryOver(next, before, options.keepMs),
+    merge: (next, before) => withLastKnownRegions(next, before, options.keepMs),
     onRegions,
   });
 }

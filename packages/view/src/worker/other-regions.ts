@@ -4,11 +4,11 @@
  * serves the last known machines for `keepMs`. Without a usable state, it reports the other regions as missing.
  */
 import type { Missing, PlacedRegion } from "@patina/placement";
-import type { Composed, Need } from "../app-snapshot.js";
+import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
 import type { ViewConfig } from "../config.js";
 import type { Link } from "../link/link.js";
 import type { MirrorEntry } from "../link/mirror.js";
-import { fleetAgeOf } from "../sources/ages.js";
+import { fleetAgeFunction } from "../sources/ages.js";
 import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-answers.js";
 import type { FleetPart } from "../wire/messages.js";
 import { hasRows, servableRegions, whenTooOld } from "./servable-regions.js";
@@ -26,7 +26,7 @@ export interface OtherRegions {
   /** When the snapshot has to be rebuilt even if nothing changes. */
   readonly expiresAtMs: number;
   /** Computes how far the router's updates may be lagging. It is set only while a router is sending them. */
-  readonly liveAge?: Composed["ageMs"];
+  readonly liveAge?: SnapshotData["ageMs"];
 }
 
 /** Stands for the regions that a worker cannot name. */
@@ -38,14 +38,14 @@ interface CachedApp {
   readonly entry: Readonly<MirrorEntry<FleetPart>>;
   readonly appState: FleetPart;
   /** `rows` if the caller needs every column of the machines, and not only those for endpoint lists. */
-  readonly need: Need;
+  readonly need: DetailLevel;
 }
 
 /** Returns the app's other regions as live, last known or missing. `entry` is the app's entry in the link's cache. */
 export function otherRegions(
   link: Link<FleetPart>,
   entry: Readonly<MirrorEntry<FleetPart>>,
-  need: Need,
+  need: DetailLevel,
   nowMs: number,
   { keepMs, viewConfig }: { readonly keepMs: number; readonly viewConfig: ViewConfig },
 ): OtherRegions {
@@ -74,7 +74,7 @@ export function otherRegions(
 function liveRegions({ mirror, entry, appState, need }: CachedApp, nowMs: number): OtherRegions {
   // This drops the regions whose data has grown too old since the state arrived, at `entry.atMs`.
   const { regions, expiresAtMs } = servableRegions(appState, entry.atMs, need, nowMs);
-  const liveAge = fleetAgeOf(mirror, entry);
+  const liveAge = fleetAgeFunction(mirror, entry);
   return { regions, missing: appState.missing, isWhole: routerKnewAllRegions(appState), expiresAtMs, liveAge };
 }
 
@@ -88,7 +88,7 @@ function lastKnownRegions(cached: CachedApp, reason: string, keepMs: number, now
   const regions = servable.regions.map((region): PlacedRegion => {
     if (!hasRows(region)) return region; // Only the index names this region, so it has no machines to mark as stale.
     // If the router's own link to this region was slow, the region's data is older by that much.
-    const extraLagMs = mirror.slowerMs(region.region);
+    const extraLagMs = mirror.extraLagMs(region.region);
     const ageMs = Math.max(sinceConfirmedMs + extraLagMs, region.ageMs);
     return { ...region, grade: "stale", source: "kept", ageMs, note: reason };
   });

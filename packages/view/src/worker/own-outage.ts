@@ -41,7 +41,7 @@ export class OwnOutage {
    * gets `{}` without a separate check, because `hasRollCall` is then false and `lostAtMs` is Infinity.
    */
   labels(hearsRouter: boolean): OutageLabels {
-    const routerSeesIntactRegion = this.#seenByRouter.isCurrent;
+    const routerSeesIntactRegion = this.#seenByRouter.canBorrow;
     if (routerSeesIntactRegion) {
       // If only gossip is blocked, the worker's proxies still reach the region's machines.
       const areAllPortsBlocked = this.#seenLocally.reachesNoPeer?.() === true;

@@ -3,8 +3,8 @@
  * replica. While that replica is stale, the worker gets its subscribed apps through a router instead.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { Composed, Need } from "../app-snapshot.js";
-import { machinesIn, partFor } from "../sources/region-answers.js";
+import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
+import { machinesIn, flagIncompleteRows } from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";
@@ -18,14 +18,19 @@ export interface OwnRegionState {
   /** The app has just been requested from a router, and callers should wait for it. */
   readonly isPending?: boolean;
   /** Computes the delay of the connection to the router. Set only if the state came through a router. */
-  readonly liveAge?: Composed["ageMs"] | undefined;
+  readonly liveAge?: SnapshotData["ageMs"] | undefined;
 }
 
 const STALE_REPLICA_NOTE = "this agent may lack changes of its region";
 const CATCHING_UP_NOTE = "this agent has not caught up with its region";
 
 /** Reads the app in the worker's region. If `need` is `rows`, the result also says whether the rows are incomplete. */
-export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, app: string, need: Need): OwnRegionState {
+export function ownRegionState(
+  replica: OwnRegion,
+  viaRouter: BorrowedRegion,
+  app: string,
+  need: DetailLevel,
+): OwnRegionState {
   if (viaRouter.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
 
   // Choose the source: the router's copy if there is one, and otherwise the replica. `staleMs` is how long the chosen
@@ -36,7 +41,7 @@ export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, ap
   // An undefined state means that the read has failed. An app that is merely absent has a state with `class: null`.
   if (appState === undefined) return { failure: readFailure ?? "" };
 
-  const here = placedHere(replica.name, partFor(need, appState), staleMs);
+  const here = toPlacedRegion(replica.name, flagIncompleteRows(need, appState), staleMs);
   const liveAge = fromRouter?.ageMs;
   // A state that may lack changes is still served, but with a failure, so that the lookup counts as incomplete.
   return staleMs > 0 ? { here, liveAge, failure: STALE_REPLICA_NOTE } : { here, liveAge };
@@ -46,7 +51,7 @@ export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, ap
  * Converts an app's state into the region's entry in a lookup result. `staleMs` is how long the state's source may have
  * been missing changes.
  */
-export function placedHere(region: string, appState: RegionPart, staleMs: number): PlacedRegion | undefined {
+export function toPlacedRegion(region: string, appState: RegionPart, staleMs: number): PlacedRegion | undefined {
   // The class is `serving` or `standby`, or null if the region does not have the app.
   if (appState.class === null) return undefined;
   const { machines: instances, ...listDetails } = machinesIn(appState);

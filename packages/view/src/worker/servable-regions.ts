@@ -3,13 +3,13 @@
  * rows, brings each region's age up to date, and leaves out the regions that have become too old.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { Need } from "../app-snapshot.js";
-import { aged } from "../sources/ages.js";
+import type { DetailLevel } from "../app-snapshot.js";
+import { withAddedAge } from "../sources/ages.js";
 import type { FleetPart } from "../wire/messages.js";
 import type { KeptRegion } from "./carry-over.js";
 
 /** Returns the regions that may still be served, and the earliest time at which any of them expires. */
-export function servableRegions(appState: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
+export function servableRegions(appState: FleetPart, arrivedMs: number, need: DetailLevel, nowMs: number) {
   const received: readonly KeptRegion[] = appState.regions;
   // `short` says that the router has sent only the columns for endpoints, in every region.
   const hasOnlyEndpointColumns = appState.short;
@@ -21,7 +21,7 @@ export function servableRegions(appState: FleetPart, arrivedMs: number, need: Ne
     // Incomplete rows are enough for endpoints, so only a caller that needs whole rows is warned with `shortened`.
     const flagged: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
 
-    const region = aged(flagged, nowMs - arrivedMs);
+    const region = withAddedAge(flagged, nowMs - arrivedMs);
     // Most regions have no `ageMaxMs`. A region gets this limit when the worker switches to a router that lacks the
     // region's machines, and keeps serving the machines that the previous router sent.
     if (region.ageMs > ageMaxMs) continue;

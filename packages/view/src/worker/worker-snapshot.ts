@@ -4,7 +4,7 @@
  */
 import { withTrustedCopies } from "@patina/endpoints";
 import { joinSpellings, type Location, nearestFirst, type PlacedRegion, type Spellings } from "@patina/placement";
-import type { Composed } from "../app-snapshot.js";
+import type { SnapshotData } from "../app-snapshot.js";
 import { snapshotAgeFunction } from "../sources/snapshot-age.js";
 import { CHECK_EVERY_MS } from "./borrowed-region.js";
 import { combineRegions } from "./combine-regions.js";
@@ -30,7 +30,7 @@ interface ThisWorker {
   readonly locations: ReadonlyMap<string, Location | undefined>;
 }
 
-export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: number): Composed {
+export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: number): SnapshotData {
   const { app, local, others, remoteSpellings } = found;
   const { replica, outage } = worker;
   // `liveAge` measures the delay of the connection to a router, and is set only while that router is sending changes.

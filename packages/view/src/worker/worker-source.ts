@@ -9,7 +9,7 @@
  */
 import type { EndpointRules } from "@patina/endpoints";
 import type { Location } from "@patina/placement";
-import type { AppChangeKind, Composed, Need, ViewSource } from "../app-snapshot.js";
+import type { AppChangeKind, SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.js";
 import type { ViewConfig } from "../config.js";
 import type { Link } from "../link/link.js";
 import type { MirrorEntry } from "../link/mirror.js";
@@ -68,7 +68,7 @@ export class WorkerSource implements ViewSource {
    *   "rows"        all regions, with whole rows
    *   undefined     nothing any more
    */
-  want(app: string, need: Need | undefined): void {
+  setSubscription(app: string, need: DetailLevel | undefined): void {
     // Every need includes the local region. `hold` makes `borrowed` fetch the app if the replica becomes stale.
     if (need === undefined) {
       if (this.#subscribedApps.delete(app)) this.borrowed.release(app);
@@ -78,25 +78,29 @@ export class WorkerSource implements ViewSource {
     }
     // Then start or end the subscription to the other regions.
     const needsOtherRegions = need === "endpoints" || need === "rows";
-    if (needsOtherRegions) return this.link.follow(app, need === "rows");
-    this.link.mirror.drop(app);
+    if (needsOtherRegions) return this.link.subscribe(app, need === "rows");
+    this.link.mirror.unsubscribe(app);
     for (const listener of this.#dropListeners) listener(app);
   }
 
   /** Builds the data for the app's snapshot from the local region and, if needed, the other regions. */
-  compose(app: string, need: Need): Composed {
+  compose(app: string, need: DetailLevel): SnapshotData {
     const { clock, own: replica } = this.#options;
     const needsOtherRegions = need !== "own";
     const fromRouter = needsOtherRegions ? this.link.mirror.get(app) : undefined;
     const nowMs = clock.monotonicMs();
     const others = needsOtherRegions ? this.#otherRegions(fromRouter, need, nowMs) : NO_OTHER_REGIONS;
-    const local = this.own(app, need);
+    const local = this.ownRegionState(app, need);
     // `names` lists apps whose names differ only in case, for lookups that ignore it.
     const found = { app, local, others, remoteSpellings: fromRouter?.part?.names };
     return workerSnapshot(found, { replica, outage: this.#outage, locations: this.regions }, nowMs);
   }
 
-  #otherRegions(fromRouter: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
+  #otherRegions(
+    fromRouter: Readonly<MirrorEntry<FleetPart>> | undefined,
+    need: DetailLevel,
+    nowMs: number,
+  ): OtherRegions {
     const { own: replica, routers } = this.#options;
     if (replica.isWholeFleet?.() === true) return NO_OTHER_REGIONS;
     // Without data from a router, all other regions are reported as missing.
@@ -113,7 +117,7 @@ export class WorkerSource implements ViewSource {
   }
 
   /** Returns the app's state in the local region, from the replica or from `borrowed`. */
-  own(app: string, need: Need): OwnRegionState {
+  ownRegionState(app: string, need: DetailLevel): OwnRegionState {
     return ownRegionState(this.#options.own, this.borrowed, app, need);
   }
 
@@ -121,7 +125,7 @@ export class WorkerSource implements ViewSource {
    * Returns the labels that lookups put on the local region, which are normally `{}`. A worker that reaches less than
    * half of its region may return `contact: "lost"`, for example, which makes clients prefer other regions.
    */
-  ownContact(hearsRouter: boolean): OutageLabels {
+  ownOutageLabels(hearsRouter: boolean): OutageLabels {
     return this.#outage.labels(hearsRouter);
   }
 
@@ -150,7 +154,7 @@ export class WorkerSource implements ViewSource {
   }
 
   /** Whether the cache has only the app's last known state, which cannot be fetched again while no router responds. */
-  isLastKnown(app: string): boolean {
+  isIrreplaceable(app: string): boolean {
     return hasOnlyLastKnownState(this.link, app, this.#options);
   }
 

@@ -11,7 +11,7 @@ import {
   groupCount,
   groupOf,
   intervalOf,
-  needFrom,
+  versionsToRequest,
   NOT_COMPARABLE,
   packChanges,
   RecentOrigins,
@@ -187,7 +187,7 @@ export class Crowd {
 
   #round(): void {
     const { rng } = this.#options;
-    this.#recent?.age(systemNow());
+    this.#recent?.startNewPeriodIfDue(systemNow());
     for (let n = 0; n < defaultMembershipConfig.probesPerInterval; n++) rng.pick(this.#group)?.ping(++this.#pings);
     rng.pick(this.#group)?.send(this.#sum(false));
   }
@@ -203,11 +203,11 @@ export class Crowd {
     if (frame.kind === "holdings" || frame.kind === "recent") {
       // The agent has enlisted before it knew any member.
       const own = [...frame.holdings].filter(([origin]) => originNode(origin) === this.#options.node);
-      const wants = needFrom(history.held, new Map(own), config.wantVersionsMax, () => Ranges.empty);
+      const wants = versionsToRequest(history.held, new Map(own), config.wantVersionsMax, () => Ranges.empty);
       if (wants.length > 0) to.send({ kind: "want", wants });
     } else if (frame.kind === "sum" && !frame.isReply) {
       if (frame.holdingsHash === history.held.hash()) return to.send(this.#sum(true));
-      const recent = this.#recent?.describe();
+      const recent = this.#recent?.shortReport();
       to.send(
         recent ? { kind: "recent", ...recent, ...flags } : { kind: "holdings", holdings: history.held.all(), ...flags },
       );

@@ -101,7 +101,7 @@ class Churn {
       const before = (ms: number): Hlc => hlcFromMs(this.#wallMs - ms);
       const { tombstoneTtlMs, tombstoneTtlMinMs } = defaultAgentConfig;
       const stable = new Map([[this.#database.origin, this.#held]]);
-      this.#database.deletions.noteStable(stable, before(tombstoneTtlMs), before(tombstoneTtlMinMs));
+      this.#database.deletions.startPurge(stable, before(tombstoneTtlMs), before(tombstoneTtlMinMs));
       this.#held = this.#database.holdings().get(this.#database.origin)?.head ?? 0;
       const sweep = (): boolean => unlessBusy(() => this.#database.maintain(SWEPT_KEYS));
       for (let slice = 0; slice < SLICES_PER_COMMIT && sweep(); slice++);

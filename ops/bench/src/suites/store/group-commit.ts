@@ -24,7 +24,7 @@ export async function groupCommitFigures({ isQuick, dir, rng }: SuiteOptions): P
   try {
     let written = 0;
     let steps = 0;
-    agent.driver.observe((input) => void (steps += input.kind === "write" ? 1 : 0));
+    agent.driver.observeSteps((input) => void (steps += input.kind === "write" ? 1 : 0));
     const write = async (): Promise<void> => {
       const change = rowsWrite([machines.change(written++ % MACHINES)]);
       for (let attempt = 1; ; attempt++) {

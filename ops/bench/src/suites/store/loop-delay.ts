@@ -77,7 +77,7 @@ async function holding({ driver }: BenchAgent, origin: string, version: number):
       const held = driver.database.holdings().get(origin);
       if (held !== undefined && held.head >= version && held.gaps.isEmpty) resolve();
     };
-    driver.observe(look);
+    driver.observeSteps(look);
     look();
   });
 }

@@ -159,7 +159,7 @@ export class Disks {
 
 function forgetDeletions(database: ReplicatedDatabase): void {
   const heads = new Map([...database.holdings()].map(([origin, { head }]) => [origin, head]));
-  database.deletions.noteStable(heads, HLC_MAX, HLC_MAX);
+  database.deletions.startPurge(heads, HLC_MAX, HLC_MAX);
   for (let isBusy = true; isBusy;) isBusy = database.maintain(FIRST.length);
   assert(database.read("SELECT 1 FROM _patina_tombstones").length === 0, "all deletions are forgotten");
 }

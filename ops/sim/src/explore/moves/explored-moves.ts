@@ -1,6 +1,6 @@
 /** Moves between regions as the search sees them, and the rules that hold in every state. */
 import { createHash } from "node:crypto";
-import { placesOf } from "@patina/endpoints";
+import { locateMachines } from "@patina/endpoints";
 import { MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS } from "@patina/moves";
 import type { Explorable } from "../search.js";
 import type { MoveScope } from "./scopes.js";
@@ -90,7 +90,7 @@ function readerProblems(world: MoveWorld, when: string, asked: "past" | "index")
       readers = readers.flatMap((reader) => [...different.values()].map((answer) => [...reader, answer]));
     }
     for (const reader of readers) {
-      const listed = placesOf(reader.filter((answer) => answer !== undefined));
+      const listed = locateMachines(reader.filter((answer) => answer !== undefined));
       const counts = (machine: number): number => listed.filter(({ row }) => row["machine"] === machine).length;
       for (const problem of countProblems(world, counts, app)) problems.add(`${when}, a reader ${problem}`);
     }

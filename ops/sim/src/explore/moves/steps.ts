@@ -6,7 +6,7 @@ import {
   type MoveStep,
   planMove,
   planSettling,
-  type Settling,
+  type SettlementPlan,
 } from "@patina/moves";
 import type { MoveScope, MoveStepKind } from "./scopes.js";
 import { type MoveWorld, REGIONS } from "./world.js";
@@ -118,7 +118,7 @@ export function sendLate(world: MoveWorld): void {
   if (late !== undefined) world.reach(`a late step was ${perform(world, late.step, late.seen) ? "taken" : "refused"}`);
 }
 
-export function settle(world: MoveWorld): Settling | undefined {
+export function settle(world: MoveWorld): SettlementPlan | undefined {
   const left = untilNoStep(world, () =>
     planSettling(
       REGIONS.map((region) => world.placeAt(region)),
@@ -131,7 +131,7 @@ export function settle(world: MoveWorld): Settling | undefined {
   return left;
 }
 
-function untilNoStep<Plan extends MovePlan | Settling | undefined>(world: MoveWorld, planNext: () => Plan): Plan {
+function untilNoStep<Plan extends MovePlan | SettlementPlan | undefined>(world: MoveWorld, planNext: () => Plan): Plan {
   for (let steps = 0; steps < STEPS_MAX; steps++) {
     const plan = planNext();
     if (plan?.kind !== "step") return plan;

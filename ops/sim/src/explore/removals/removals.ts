@@ -35,7 +35,7 @@ class Removals {
     settle(world);
     for (const i of MEMBERS) {
       const database = this.#database(i);
-      this.#write(i, database.workers.naming(originNode(database.origin), `w${i}`));
+      this.#write(i, database.workers.buildNameWrites(originNode(database.origin), `w${i}`));
       for (const key of ["a", "b"]) this.take(`run ${i} ${key}`);
     }
     settle(world);
@@ -66,7 +66,7 @@ class Removals {
     else if (word === "seize") this.#seize(i, b + c);
     else if (word === "rescue") this.#rescue(i);
     else if (word === "guess")
-      this.#write(i, this.#database(i).droppedRows.dropping(`w${b}`, this.#database(i).workerRows.of(`w${b}`)));
+      this.#write(i, this.#database(i).droppedRows.buildDropWrites(`w${b}`, this.#database(i).workerRows.of(`w${b}`)));
     else takeStep(this.#world, step);
   }
 
@@ -105,7 +105,7 @@ class Removals {
   #rescue(i: number): boolean {
     const { rewrites } = this.#database(i).droppedRows.nextRewrites(RESCUES_MAX);
     for (const { write } of rewrites) this.#write(i, [write]);
-    this.#database(i).droppedRows.forget(rewrites.map(({ kept }) => kept));
+    this.#database(i).droppedRows.discardCopies(rewrites.map(({ kept }) => kept));
     return rewrites.length > 0;
   }
 

@@ -87,11 +87,11 @@ export class ExploredView implements RegionView {
     return app === this.hidden ? undefined : this.rows.classOf(app);
   }
 
-  highWater(app: string): Hlc {
+  latestTimestampOf(app: string): Hlc {
     return this.rows.highs.get(app) ?? 0n;
   }
 
-  regionHighWater(): Hlc {
+  latestRegionTimestamp(): Hlc {
     return this.rows.high;
   }
 

@@ -100,7 +100,8 @@ export class TierChecks {
       findings.tookPath("two borders published at once");
     }
     for (const { rib } of this.#world.globals.agents) {
-      if ((rib?.fib.appsIn(name) ?? 0) > 2 * appsMax) findings.violated("T7", `the index has too many rows of ${name}`);
+      if ((rib?.fib.appCountIn(name) ?? 0) > 2 * appsMax)
+        findings.violated("T7", `the index has too many rows of ${name}`);
     }
   }
 }

@@ -49,7 +49,7 @@ export class ViewWatch {
     const before = this.#world.truth.settledIn(app);
     this.#asked.add(app);
     try {
-      asked.view.settled(app, (seen) => {
+      asked.view.whenLoaded(app, (seen) => {
         this.#judge(asked.name, seen, before);
         onSeen?.(seen);
       });

@@ -11,7 +11,7 @@ export interface Audited {
 
 export function answerAudit({ rib, table }: Audited, region: string, asked: AuditRequest): BorderInput {
   if (asked.kind === "read-sums") {
-    const sums = { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, asked.count) };
+    const sums = { rows: rib.fib.appCountIn(region), sums: rib.bucketChecksumsOf(region, asked.count) };
     return { kind: "sums", sums };
   }
   const isWanted = amongParts(asked.parts);

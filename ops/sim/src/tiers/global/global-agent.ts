@@ -121,7 +121,7 @@ export class GlobalAgent {
       switches: () => NOTHING_OFF,
       onCorrection: (correction) => this.#host.onCorrection(correction),
     });
-    rib.follow((app) => router.source.onRoutes(app));
+    rib.follow((app) => router.source.onIndexEntriesChanged(app));
     this.#running = { rib, admission: new Admission(ADMISSION_CONFIG), router };
     rib.reload();
   }

@@ -29,7 +29,7 @@ export function judgePublication(
   const [row] = table.regions(region);
   const known = {
     generation: rib.regions.get(region)?.generation ?? 0,
-    rows: rib.fib.appsIn(region),
+    rows: rib.fib.appCountIn(region),
     heartbeat: row && lastHeartbeat(row),
   };
   return admission.judge(holder, { ...what, stamps }, known, now);

@@ -99,7 +99,7 @@ function tell([a, b]: readonly [Twice, Twice]): void {
 
 function ofStore({ database }: Twice): unknown {
   const classes = database.read("SELECT app, class FROM app_placement ORDER BY app");
-  return { classes, high: APPS.map((app) => database.apps.highWater("machines", app)) };
+  return { classes, high: APPS.map((app) => database.apps.latestTimestamp("machines", app)) };
 }
 
 function ofDetail({ detail }: Twice): unknown {

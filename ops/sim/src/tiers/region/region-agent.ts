@@ -194,11 +194,11 @@ export class RegionAgent implements RegionView {
     return this.sees?.(app) === false ? undefined : this.detail.classOf(app);
   }
 
-  highWater(app: string): Hlc {
+  latestTimestampOf(app: string): Hlc {
     return this.detail.highWater(app);
   }
 
-  regionHighWater(): Hlc {
+  latestRegionTimestamp(): Hlc {
     return this.detail.high;
   }
 

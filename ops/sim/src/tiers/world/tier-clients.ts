@@ -106,7 +106,7 @@ export class TierClients {
   #noteFallback(agent: GlobalAgent, app: string): void {
     const { rib } = agent;
     if (rib === undefined || rib.fib.lookup(app).length > 0) return;
-    const isPartial = [...rib.regions.values()].some(({ region, apps }) => rib.fib.appsIn(region) < apps);
+    const isPartial = [...rib.regions.values()].some(({ region, apps }) => rib.fib.appCountIn(region) < apps);
     if (isPartial) this.#world.findings.tookPath("a region that may lack rows of the map was asked");
   }
 

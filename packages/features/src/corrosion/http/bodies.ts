@@ -7,7 +7,7 @@ import { isUtf8 } from "node:buffer";
 import { assertFewStatements, defaultApiLimits, LongNumber, parseKeepingReals } from "@patina/api";
 import { messageOf, shortened, type SqlValue, type Statement } from "@patina/base";
 import { parse } from "lossless-json";
-import { Refusal } from "./exchange.js";
+import { HttpError } from "./exchange.js";
 import { fullErrorText } from "./wording.js";
 
 /**
@@ -23,7 +23,7 @@ export function parseJson(body: Buffer): unknown {
     return parseKeepingReals(text);
   } catch (thrown) {
     const problem = thrown instanceof SyntaxError ? explainSyntaxError(text) : undefined;
-    throw new Refusal(400, `Failed to parse the request body as JSON: ${shortened(problem ?? messageOf(thrown))}`);
+    throw new HttpError(400, `Failed to parse the request body as JSON: ${shortened(problem ?? messageOf(thrown))}`);
   }
 }
 
@@ -53,7 +53,7 @@ export function statementsOf(body: unknown): Statement[] {
   try {
     assertFewStatements(body.length);
   } catch (thrown) {
-    throw new Refusal(413, fullErrorText(thrown));
+    throw new HttpError(413, fullErrorText(thrown));
   }
   return body.map(statementOf);
 }
@@ -99,10 +99,10 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof LongNumber);
 }
 
-function invalidStatementError(): Refusal {
+function invalidStatementError(): HttpError {
   return shapeError("data did not match any variant of untagged enum Statement");
 }
 
-function shapeError(problem: string): Refusal {
-  return new Refusal(422, `Failed to deserialize the JSON body into the target type: ${problem}`);
+function shapeError(problem: string): HttpError {
+  return new HttpError(422, `Failed to deserialize the JSON body into the target type: ${problem}`);
 }

@@ -6,7 +6,7 @@
 import { AppError } from "@patina/base";
 import type { CorrosionAgent } from "../ports.js";
 import { Exchange, JSON_TYPE, type Request, type Response } from "./exchange.js";
-import { otherRefusal } from "./wording.js";
+import { genericHttpError } from "./wording.js";
 
 const HEADER = "patina-caught-up";
 
@@ -18,7 +18,7 @@ export function withCaughtUpCheck(agent: CorrosionAgent, next: Listener): Listen
     if (agent.hasCaughtUp()) return next(request, response);
     response.setHeader(HEADER, "false");
     if (request.headers[HEADER] !== "required") return next(request, response);
-    const { status, message } = otherRefusal(
+    const { status, message } = genericHttpError(
       new AppError("not-ready", "this agent has not caught up with its cluster, so it may lack rows", {
         hint: "Use another agent, or try again in a moment.",
       }),

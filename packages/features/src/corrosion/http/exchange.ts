@@ -1,13 +1,13 @@
 /**
  * Defines `Exchange`, which wraps one request to the Corrosion-compatible API and its response. Routes use it to read
  * parameters and the body, and to send or stream the response, without caring whether the client speaks HTTP/1.1 or
- * HTTP/2. A route rejects a request by throwing a `Refusal`.
+ * HTTP/2. A route rejects a request by throwing a `HttpError`.
  */
 import { once } from "node:events";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
-import type { Lease } from "@patina/api";
+import type { AdmittedRequest } from "@patina/api";
 import { must } from "@patina/base";
 import type { Caller, CorrosionLimits } from "../ports.js";
 
@@ -28,7 +28,7 @@ export interface Response extends Writable {
 export const JSON_TYPE = { "content-type": "application/json" };
 
 /** An error that carries a complete HTTP response, with the message as its body. The default type is plain text. */
-export class Refusal extends Error {
+export class HttpError extends Error {
   readonly status: number;
   readonly headers: OutgoingHttpHeaders;
 
@@ -44,11 +44,11 @@ export class Refusal extends Error {
 }
 
 /** Builds an `{"error": …}` response. It has no content type by default, like most of Corrosion's errors. */
-export function jsonRefusal(status: number, error: string, headers: OutgoingHttpHeaders = {}): Refusal {
-  return new Refusal(status, JSON.stringify({ error }), headers);
+export function jsonHttpError(status: number, error: string, headers: OutgoingHttpHeaders = {}): HttpError {
+  return new HttpError(status, JSON.stringify({ error }), headers);
 }
 
-export const overloaded = (): Refusal => new Refusal(503, "max concurrency limit reached");
+export const overloaded = (): HttpError => new HttpError(503, "max concurrency limit reached");
 
 /** Collects what the agent needs to authenticate a request. */
 function describeCaller({ method = "GET", url = "/", headers, socket }: Request, response: Response): Caller {
@@ -74,7 +74,7 @@ export class Exchange {
   /** Aborts if the client disconnects before the response is complete. */
   readonly disconnected: AbortSignal;
   readonly #request: Request;
-  #lease: Lease | undefined;
+  #lease: AdmittedRequest | undefined;
   readonly #query: URLSearchParams;
 
   constructor(request: Request, response: Response) {
@@ -93,11 +93,11 @@ export class Exchange {
   }
 
   /** The authenticated caller's access for this request. It is always set before a route runs. */
-  get lease(): Lease {
+  get lease(): AdmittedRequest {
     return must(this.#lease, "the request was admitted");
   }
 
-  set lease(lease: Lease) {
+  set lease(lease: AdmittedRequest) {
     this.#lease = lease;
   }
 
@@ -106,13 +106,13 @@ export class Exchange {
     const text = this.#query.get(name);
     if (text === null) return undefined;
     if (form.test(text)) return Number(text);
-    throw new Refusal(400, `Failed to deserialize query string: ${name}: invalid digit found in string`);
+    throw new HttpError(400, `Failed to deserialize query string: ${name}: invalid digit found in string`);
   }
 
   flag(name: string): boolean {
     const text = this.#query.get(name) ?? "false";
     if (text === "true" || text === "false") return text === "true";
-    throw new Refusal(
+    throw new HttpError(
       400,
       `Failed to deserialize query string: ${name}: provided string was not \`true\` or \`false\``,
     );
@@ -121,7 +121,7 @@ export class Exchange {
   /** Reads the whole body. `arriving` is a shared counter of the bytes buffered for all unfinished request bodies. */
   async body(limits: CorrosionLimits, arriving: { bytes: number }): Promise<Buffer> {
     if (!/^application\/([\w.-]+\+)?json\s*(;|$)/i.test(this.#request.headers["content-type"] ?? "")) {
-      throw new Refusal(415, "Expected request with `Content-Type: application/json`");
+      throw new HttpError(415, "Expected request with `Content-Type: application/json`");
     }
     const pieces: Buffer[] = [];
     let bytes = 0;
@@ -131,7 +131,7 @@ export class Exchange {
         bytes += piece.length;
         arriving.bytes += piece.length;
         if (bytes > limits.bodyBytesMax)
-          throw new Refusal(413, `The body has more than ${limits.bodyBytesMax} bytes: send several requests`);
+          throw new HttpError(413, `The body has more than ${limits.bodyBytesMax} bytes: send several requests`);
         if (arriving.bytes > limits.arrivingBytesMax) throw overloaded();
         pieces.push(piece);
       }

@@ -1,18 +1,18 @@
 /**
  * Routes the HTTP API that imitates Corrosion, Fly.io's replicated SQLite service. It finds each request's route,
  * checks the caller's permission, and runs the handler with an `Exchange`, which wraps the request and its response.
- * A thrown `Refusal` carries a complete error response. Any other error is converted into Corrosion's format.
+ * A thrown `HttpError` carries a complete error response. Any other error is converted into Corrosion's format.
  */
 import { unescape } from "node:querystring";
 import { asAppError, ERRORS } from "@patina/base";
 import type { CorrosionAgent } from "../ports.js";
 import { parseJson } from "./bodies.js";
-import { Exchange, JSON_TYPE, jsonRefusal, Refusal, type Request, type Response } from "./exchange.js";
+import { Exchange, JSON_TYPE, jsonHttpError, HttpError, type Request, type Response } from "./exchange.js";
 import { health } from "./health.js";
 import { query, tableStats, transact } from "./sql-routes.js";
 import { resubscribe, subscribe } from "./subscription-routes.js";
 import type { TableUpdates } from "./table-updates.js";
-import { fullErrorText, otherRefusal } from "./wording.js";
+import { fullErrorText, genericHttpError } from "./wording.js";
 
 interface Route {
   readonly method: string;
@@ -51,14 +51,14 @@ export function requestListener(
     const [, basePath = "", name] = /^(\/v1\/\w+)(?:\/([^/]+))?$/.exec(exchange.path) ?? [];
     const pattern = name === undefined ? basePath : `${basePath}/:name`;
     const route = routes.get(pattern);
-    if (route === undefined) throw new Refusal(404, "", {});
+    if (route === undefined) throw new HttpError(404, "", {});
     const { method, right, handle } = route;
     const isProbe = exchange.caller.method === "HEAD" && pattern === "/v1/health";
-    if (exchange.caller.method !== method && !isProbe) throw new Refusal(405, "", { allow: method });
+    if (exchange.caller.method !== method && !isProbe) throw new HttpError(405, "", { allow: method });
     exchange.lease = await agent
       .admit(exchange.caller, right, `Corrosion's ${method} ${pattern}`)
       .catch((thrown: unknown) => {
-        throw jsonRefusal(ERRORS[asAppError(thrown).code].http, fullErrorText(thrown), JSON_TYPE);
+        throw jsonHttpError(ERRORS[asAppError(thrown).code].http, fullErrorText(thrown), JSON_TYPE);
       });
     await handle(exchange, unescape(name ?? ""));
   };
@@ -67,7 +67,7 @@ export function requestListener(
     serve(exchange)
       .catch((thrown: unknown) => {
         if (response.headersSent) throw thrown;
-        const { status, message, headers } = thrown instanceof Refusal ? thrown : otherRefusal(thrown);
+        const { status, message, headers } = thrown instanceof HttpError ? thrown : genericHttpError(thrown);
         exchange.answer(status, message, headers);
       })
       .catch(() => response.destroy()); // The client has disconnected, or part of the response was already sent.

@@ -10,11 +10,11 @@ import { realText } from "@patina/queries";
 import { quoteName } from "@patina/database/threads";
 import { shortId } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
-import { isAboutQuotes } from "../sql/double-quotes.js";
+import { isDoubleQuotedStringError } from "../sql/double-quotes.js";
 import { statementOf, statementsOf, tablesOf } from "./bodies.js";
 import type { Exchange } from "./exchange.js";
 import { queryFirstColumn, requesterOf, requoteStrings } from "./internal-queries.js";
-import { fullErrorText, readRefusal, transactionProblem } from "./wording.js";
+import { fullErrorText, queryHttpError, transactionProblem } from "./wording.js";
 
 export async function transact(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
   const elapsedSeconds = stopwatch(agent);
@@ -27,7 +27,7 @@ export async function transact(agent: CorrosionAgent, exchange: Exchange, body: 
   try {
     let outcome = await agent.write(statements, requesterOf(exchange));
     // If SQLite rejected a double-quoted string, retry with single quotes. The failed transaction changed nothing.
-    if (!outcome.ok && isAboutQuotes(outcome.error))
+    if (!outcome.ok && isDoubleQuotedStringError(outcome.error))
       outcome = await agent.write(await requoteStrings(agent, exchange, statements), requesterOf(exchange));
     if (!outcome.ok) throw outcome.error;
     const time = elapsedSeconds();
@@ -49,7 +49,7 @@ export async function query(agent: CorrosionAgent, exchange: Exchange, body: unk
   const { columns, batches } = await agent
     .query(statement, deadlineMs, requesterOf(exchange))
     .catch((thrown: unknown) => {
-      throw readRefusal(thrown, statement, "statement is not readonly");
+      throw queryHttpError(thrown, statement, "statement is not readonly");
     });
   try {
     exchange.begin({});

@@ -11,25 +11,25 @@ import { assertShortSql, eachToken } from "@patina/database/threads";
 import { asUuid } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
 import { statementOf } from "./bodies.js";
-import { type Exchange, JSON_TYPE, jsonRefusal, Refusal } from "./exchange.js";
+import { type Exchange, JSON_TYPE, jsonHttpError, HttpError } from "./exchange.js";
 import { requoteStrings } from "./internal-queries.js";
-import { fullErrorText, readRefusal } from "./wording.js";
+import { fullErrorText, queryHttpError } from "./wording.js";
 
 export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
   const given = statementOf(body);
   try {
     assertShortSql(given.sql);
   } catch (thrown) {
-    throw jsonRefusal(400, fullErrorText(thrown));
+    throw jsonHttpError(400, fullErrorText(thrown));
   }
   const normalised = { ...given, sql: normaliseWhitespace(given.sql) };
   // Corrosion accepts strings in double quotes, as in `app = "web"`, but Patina's SQLite needs single quotes.
   const [statement = normalised] = await requoteStrings(agent, exchange, [normalised]);
   await streamSubscription(agent, exchange, statement, (thrown) => {
     if (asAppError(thrown).code !== "subscription-unknown")
-      return readRefusal(thrown, statement, "unsupported statement");
+      return queryHttpError(thrown, statement, "unsupported statement");
     const missing = "a `from` query param was supplied, but no existing subscription found";
-    return jsonRefusal(400, isMissing(thrown) ? missing : fullErrorText(thrown));
+    return jsonHttpError(400, isMissing(thrown) ? missing : fullErrorText(thrown));
   });
 }
 
@@ -41,7 +41,7 @@ export async function resubscribe(agent: CorrosionAgent, exchange: Exchange, giv
   const id = parseSubscriptionId(given);
   await streamSubscription(agent, exchange, id, (thrown) => {
     if (asAppError(thrown).code !== "subscription-unknown") return thrown;
-    return jsonRefusal(
+    return jsonHttpError(
       404,
       isMissing(thrown) ? `could not find subscription with id ${id}` : fullErrorText(thrown),
       JSON_TYPE,
@@ -91,7 +91,7 @@ function parseSubscriptionId(given: string): string {
     at === -1
       ? `invalid length: expected length 32 for simple format, found ${hex.length}`
       : `invalid character: expected an optional prefix of \`urn:uuid:\` followed by [0-9a-fA-F-], found \`${given[at]}\` at ${at + 1}`;
-  throw new Refusal(400, `Invalid URL: Cannot parse \`id\` with value \`${given}\`: UUID parsing failed: ${problem}`);
+  throw new HttpError(400, `Invalid URL: Cannot parse \`id\` with value \`${given}\`: UUID parsing failed: ${problem}`);
 }
 
 /** Collapses the white space between tokens, so that queries that differ only in spacing share one subscription. */

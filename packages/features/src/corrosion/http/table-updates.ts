@@ -7,7 +7,7 @@ import type { ChangedRow } from "@patina/base";
 import { typedCellsText } from "@patina/queries";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
-import { type Exchange, jsonRefusal, overloaded, type Response } from "./exchange.js";
+import { type Exchange, jsonHttpError, overloaded, type Response } from "./exchange.js";
 
 export class TableUpdates {
   readonly #agent: CorrosionAgent;
@@ -21,7 +21,7 @@ export class TableUpdates {
 
   follow(exchange: Exchange, table: string): void {
     const { updateClientsMax, keepAliveMs } = this.#agent.limits;
-    if (!this.#agent.tables().includes(table)) throw jsonRefusal(400, `table not found in schema: ${table}`);
+    if (!this.#agent.tables().includes(table)) throw jsonHttpError(400, `table not found in schema: ${table}`);
     if (this.#streamCount >= updateClientsMax) throw overloaded();
     exchange.begin({ "corro-query-id": asUuid(shortId(this.#agent.origin() + table)) });
     const { response, disconnected } = exchange;

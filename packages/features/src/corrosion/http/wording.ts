@@ -4,7 +4,7 @@
  */
 import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
 import { numberParameters, tokenize } from "@patina/database/threads";
-import { jsonRefusal, type Refusal } from "./exchange.js";
+import { jsonHttpError, type HttpError } from "./exchange.js";
 
 const MULTIPLE_STATEMENTS = "Multiple statements provided";
 /** Counting parameters blocks the main thread, so for SQL longer than this the error keeps Patina's message. */
@@ -47,21 +47,21 @@ function rusqliteMessage(error: AppError, statements: readonly Statement[]): str
 }
 
 /** Translates the error of a query or a subscription. `ifNoSelect` is the route's text for a statement that writes. */
-export function readRefusal(thrown: unknown, statement: Statement, ifNoSelect: string): Refusal {
+export function queryHttpError(thrown: unknown, statement: Statement, ifNoSelect: string): HttpError {
   const error = asAppError(thrown);
-  if (error.message.includes("more than one statement")) return jsonRefusal(400, MULTIPLE_STATEMENTS);
+  if (error.message.includes("more than one statement")) return jsonHttpError(400, MULTIPLE_STATEMENTS);
   if (/may not run (INSERT|REPLACE|UPDATE|DELETE|CREATE|DROP|ALTER)$/.test(error.message))
-    return jsonRefusal(400, ifNoSelect);
+    return jsonHttpError(400, ifNoSelect);
   const miscounted = parameterCountMessage(error, [statement]);
-  if (miscounted !== undefined) return jsonRefusal(500, miscounted);
-  return otherRefusal(error);
+  if (miscounted !== undefined) return jsonHttpError(500, miscounted);
+  return genericHttpError(error);
 }
 
-export function otherRefusal(thrown: unknown): Refusal {
+export function genericHttpError(thrown: unknown): HttpError {
   const { code } = asAppError(thrown);
-  if (code === "right-missing") return jsonRefusal(403, fullErrorText(thrown));
-  if (CLIENT_ERROR_CODES.includes(code)) return jsonRefusal(400, fullErrorText(thrown));
-  return jsonRefusal(TRANSIENT_CODES.includes(code) ? 503 : 500, fullErrorText(thrown));
+  if (code === "right-missing") return jsonHttpError(403, fullErrorText(thrown));
+  if (CLIENT_ERROR_CODES.includes(code)) return jsonHttpError(400, fullErrorText(thrown));
+  return jsonHttpError(TRANSIENT_CODES.includes(code) ? 503 : 500, fullErrorText(thrown));
 }
 
 /**

@@ -13,7 +13,7 @@ export const REQUOTE = "patina_requote";
 
 const UNKNOWN_NAME = /^no such column: "(.*)" - should this be a string literal in single-quotes\?$/s;
 
-export function isAboutQuotes(thrown: unknown): boolean {
+export function isDoubleQuotedStringError(thrown: unknown): boolean {
   return UNKNOWN_NAME.test(messageOf(thrown));
 }
 

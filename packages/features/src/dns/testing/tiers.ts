@@ -108,7 +108,7 @@ export class Tiers {
     );
     rows.feed.changed(app);
     for (const name of [app, ...relatedNames(app)]) rows.onChanged(name);
-    this.#router.source.onRoutes(app);
+    this.#router.source.onIndexEntriesChanged(app);
     return this;
   }
 

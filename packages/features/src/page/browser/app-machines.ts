@@ -6,13 +6,13 @@
 import type { PlacedRegion, Placement } from "@patina/client";
 import {
   defaultEndpointRules,
-  failedCheck,
+  failedCheckOutput,
   firstUnmetColumn,
   isFailing,
   machineIdOf,
   readColumn,
   REASON_TEXTS,
-  reasonFor,
+  rowOutOfServiceReason,
   type RegionMachines,
 } from "@patina/endpoints";
 import type { Tone } from "./tones.js";
@@ -57,7 +57,7 @@ export function machinesIn(placed: Region, rules = defaultEndpointRules): Machin
     if (unmetColumn !== undefined) {
       // A registrar marks a machine as stopped when its health check fails. Such a machine is `bad`. Any other machine
       // that is not started is `idle`. `placed.out` has the region's reasons for keeping machines out of traffic.
-      const why = failedCheck(identity.id, placed.out, row);
+      const why = failedCheckOutput(identity.id, placed.out, row);
       return {
         ...identity,
         tone: isFailing(why) ? "bad" : "idle",
@@ -66,7 +66,7 @@ export function machinesIn(placed: Region, rules = defaultEndpointRules): Machin
       };
     }
     // Even a started machine may get no traffic, for example because its worker is down or drained.
-    const reason = reasonFor(placed, row, rules);
+    const reason = rowOutOfServiceReason(placed, row, rules);
     if (reason !== undefined)
       return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
     // The badge normally shows the machine's state. A row without a state counts as started.

@@ -10,7 +10,7 @@ import { AppList } from "./app-list.js";
 import { AppView } from "./app-view.js";
 import { useAgeMs, usePolled } from "./data.js";
 import { FleetView } from "./fleet-view.js";
-import { FLEET, focusRow, followKey, followLink, go, regionPath, TIMELINE, useAddress } from "./navigation.js";
+import { FLEET, focusRow, handleShortcutKey, followLink, go, regionPath, TIMELINE, useAddress } from "./navigation.js";
 import { Badge, Facts, Headline, Waiting } from "./parts.js";
 import { RegionView } from "./region-view.js";
 import { CheckpointsView } from "./checkpoints-view.js";
@@ -165,5 +165,5 @@ function decoded(segment: string): string {
 }
 
 addEventListener("click", followLink);
-addEventListener("keydown", followKey);
+addEventListener("keydown", handleShortcutKey);
 render(<Page />, document.body);

@@ -42,7 +42,7 @@ export function followLink(event: MouseEvent): void {
 /** The previous key, for two-key shortcuts such as `g f`. */
 let lastKey = "";
 
-export function followKey(event: KeyboardEvent): void {
+export function handleShortcutKey(event: KeyboardEvent): void {
   const isTyping = (event.target as Element).matches("input[type=search]");
   if (isTyping || event.metaKey || event.ctrlKey || event.altKey) return;
   const { key } = event;

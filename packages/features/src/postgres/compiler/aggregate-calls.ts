@@ -3,15 +3,15 @@
  * template such as `sum(#)`. This file replaces `(#)` with the arguments and their DISTINCT, ORDER BY, FILTER and OVER
  * clauses, and works around the cases in which SQLite would compute a different result.
  *
- * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type.
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type.
  */
 import { quoteName } from "@patina/database/threads";
 import type { Call } from "../syntax/tree.js";
 import { compile, type Scope } from "./scope.js";
 import type { CompiledCall } from "./signature-calls.js";
 import { orderSql, windowSql } from "./sort-keys.js";
-import { coerce, condition, type Typed } from "./typed.js";
-import { isVolatile as callsRandom, requireStable as rejectIfRandom } from "./volatile.js";
+import { coerce, condition, type TypedSql } from "./typed.js";
+import { callsRandom, rejectIfRandom } from "./volatile.js";
 import { accurateOverClause } from "./window-frames.js";
 
 /**
@@ -20,7 +20,12 @@ import { accurateOverClause } from "./window-frames.js";
  * - `args` has `x` before any type conversion. It decides which workarounds apply.
  * - `compiled` has the template `sum(#)`, and in `aggregated` the converted SQL of `x`, which replaces the `#`.
  */
-export function compileAggregate(call: Call, args: readonly Typed[], compiled: CompiledCall, scope: Scope): Typed {
+export function compileAggregate(
+  call: Call,
+  args: readonly TypedSql[],
+  compiled: CompiledCall,
+  scope: Scope,
+): TypedSql {
   const { aggregated: argumentSqls = [], ...template } = compiled;
   if (call.name === "string_agg" && call.isDistinct === true)
     return compileDistinctStringAgg(call, argumentSqls, scope);
@@ -32,7 +37,7 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
   const over = accurateOverClause(call, args, scope);
   const fillTemplate = (sqls: readonly string[]): string =>
     template.sql.replace("(#)", () => argumentsAndClauses({ ...call, over }, sqls, scope));
-  const result: Typed = { ...template, sql: fillTemplate(argumentSqls) };
+  const result: TypedSql = { ...template, sql: fillTemplate(argumentSqls) };
   const [argument] = args;
   return argument === undefined ? result : keepUsableAsNumber(call, argument, result, fillTemplate);
 }
@@ -43,10 +48,10 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
  */
 function keepUsableAsNumber(
   { name }: Call,
-  argument: Typed,
-  result: Typed,
+  argument: TypedSql,
+  result: TypedSql,
   fillTemplate: (sqls: readonly string[]) => string,
-): Typed {
+): TypedSql {
   const isMinOrMax = name === "min" || name === "max";
   const isNumberFromText = argument.loose === "number";
   if (isNumberFromText && (isMinOrMax || name === "sum")) return { ...result, loose: "number" };
@@ -66,7 +71,7 @@ function keepUsableAsNumber(
  * Compiles `string_agg(DISTINCT value, separator)`. SQLite allows DISTINCT only in aggregates with one argument, so the
  * SQL collects the distinct values in an array, and then joins the array.
  */
-function compileDistinctStringAgg(call: Call, [value = "", separator]: readonly string[], scope: Scope): Typed {
+function compileDistinctStringAgg(call: Call, [value = "", separator]: readonly string[], scope: Scope): TypedSql {
   // Without an ORDER BY, sort by the value itself, as PostgreSQL does when it removes duplicates.
   const byValue = call.args.slice(0, 1).map((by) => ({ by, direction: "" }));
   const order = call.order?.length === 0 ? byValue : (call.order ?? []);

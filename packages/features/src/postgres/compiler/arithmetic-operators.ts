@@ -3,20 +3,20 @@
  * SQLite's SQL. SQLite reports neither overflow nor division by zero, so most operators become calls of checked
  * functions. For example, `a + b` on integers becomes `patina_integer('+', a, b)`.
  *
- * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. The type `unknown` belongs to a literal
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. The type `unknown` belongs to a literal
  * or parameter that takes its type from its context, and `any` to a value whose type is known only at run time.
  */
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
 import { commonType } from "./common-type.js";
 import { asNumber } from "./mixed-types.js";
-import { coerce, scaleOf, SCALE_MAX, type Typed, typeOf } from "./typed.js";
+import { coerce, scaleOf, SCALE_MAX, type TypedSql, typeOf } from "./typed.js";
 
 /** Tells `patina_decimal` that the result's scale, its number of decimal places, is unknown. */
 const UNKNOWN_SCALE = -1;
 const MICROS_PER_DAY = 86_400_000_000;
 
-export function compileArithmetic(operator: string, left: Typed, right: Typed): Typed {
+export function compileArithmetic(operator: string, left: TypedSql, right: TypedSql): TypedSql {
   const types = [typeOf(left), typeOf(right)];
   if (types.some((type) => isTime(type) || type === "interval")) return timeArithmetic(operator, left, right);
   // As in SQLite, text may be used as a number. `loose` marks a result that was computed from such text.
@@ -24,7 +24,7 @@ export function compileArithmetic(operator: string, left: Typed, right: Typed): 
   return { ...numberArithmetic(operator, one, other), loose: one.loose ?? other.loose };
 }
 
-function numberArithmetic(operator: string, left: Typed, right: Typed): Typed {
+function numberArithmetic(operator: string, left: TypedSql, right: TypedSql): TypedSql {
   const mayBeNumber = (type: SqlType): boolean => isNumber(type) || ["bool", "any", "unknown"].includes(type);
   if (!mayBeNumber(typeOf(left)) || !mayBeNumber(typeOf(right))) throw noSuchOperator(operator, left, right);
   const common = commonType([left, right].map((side) => ({ type: typeOf(side) })));
@@ -58,7 +58,7 @@ function scaleAfter(operator: string, left: number | undefined, right: number | 
   return operator === "*" ? left + right : Math.max(left, right);
 }
 
-function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
+function timeArithmetic(operator: string, left: TypedSql, right: TypedSql): TypedSql {
   const [leftType, rightType] = [typeOf(left), typeOf(right)];
   const isAdditive = operator === "+" || operator === "-";
   // Rewrite `interval + time` as `time + interval`, and `2 * interval` as `interval * 2`, to save cases below.
@@ -93,12 +93,12 @@ function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
 }
 
 /** Compiles the addition of months and microseconds to a time. A date becomes a timestamp. */
-export function shiftedBy(time: Typed, months: number, microsSql: string): Typed {
+export function shiftedBy(time: TypedSql, months: number, microsSql: string): TypedSql {
   const type = typeOf(time) === "date" || typeOf(time) === "timestamp" ? "timestamp" : "timestamptz";
   return { sql: `patina_shift(${coerce(time, type).sql}, ${months}, ${microsSql})`, type };
 }
 
-export function noSuchOperator(operator: string, left: Typed, right: Typed): Error {
+export function noSuchOperator(operator: string, left: TypedSql, right: TypedSql): Error {
   const cause = `operator does not exist: ${typeOf(left)} ${operator} ${typeOf(right)}`;
-  return refusal("42883", cause, "Cast one operand, as in value::bigint or value::timestamptz.");
+  return sqlStateError("42883", cause, "Cast one operand, as in value::bigint or value::timestamptz.");
 }

@@ -5,29 +5,29 @@
  * 2. Translate the function, by a special rule (as for `coalesce`) or else by its signature in `signatures.ts`.
  * 3. For an aggregate or window function, add the DISTINCT, ORDER BY, FILTER and OVER clauses.
  */
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import type { Call } from "../syntax/tree.js";
 import { compileAggregate } from "./aggregate-calls.js";
-import { argumentsFor } from "./mixed-types.js";
+import { adaptArgumentTypes } from "./mixed-types.js";
 import { compile, type Scope } from "./scope.js";
 import { compileBySignature } from "./signature-calls.js";
 import { compileSpecialCall } from "./special-calls.js";
-import type { Typed } from "./typed.js";
-import { forEachRow } from "./volatile.js";
+import type { TypedSql } from "./typed.js";
+import { forcePerRowInFilter } from "./volatile.js";
 
-export function compileCall(call: Call, scope: Scope): Typed {
+export function compileCall(call: Call, scope: Scope): TypedSql {
   const compiledArgs = call.args.map((arg) => compile(arg, scope));
-  const args = argumentsFor(call.name, compiledArgs);
+  const args = adaptArgumentTypes(call.name, compiledArgs);
   const result = compileSpecialCall(call, args, scope) ?? compileBySignature(call, args);
   const isAggregate = result.aggregated !== undefined;
   if (isAggregate) return compileAggregate(call, args, result, scope);
   if (hasAggregateClauses(call)) {
     const hint = "Leave out DISTINCT, ORDER BY, FILTER and OVER.";
-    throw refusal("42809", `${call.name} is not an aggregate function`, hint);
+    throw sqlStateError("42809", `${call.name} is not an aggregate function`, hint);
   }
   // In a filter, SQLite might evaluate a random function only once, so it must be made to run for each row.
   const isRandom = /^random(blob)?$/.test(call.name);
-  return isRandom ? { ...result, sql: forEachRow(result.sql, scope) } : result;
+  return isRandom ? { ...result, sql: forcePerRowInFilter(result.sql, scope) } : result;
 }
 
 function hasAggregateClauses({ isDistinct, order = [], filter, over }: Call): boolean {

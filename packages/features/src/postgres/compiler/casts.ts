@@ -3,18 +3,18 @@
  * SQLite's own CAST follows different rules, so most casts become calls to `patina_cast`, a function from
  * `sql/functions.ts`. Casts that cannot be given PostgreSQL's behaviour are rejected.
  *
- * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type, and its number of decimal places
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type, and its number of decimal places
  * (`scale`) if that is known. `coerce` applies the conversions that need no explicit cast.
  */
 import { unsupported } from "../refusals.js";
 import type { TypeName } from "../syntax/tree.js";
-import { isNumber, isTime, itemOf, type SqlType, typeNamed } from "../values/sql-types.js";
-import { coerce, scaleOf, SCALE_MAX, withDefaultType, type Typed, typeOf, widens } from "./typed.js";
+import { isNumber, isTime, arrayItemTypeOf, type SqlType, typeNamed } from "../values/sql-types.js";
+import { coerce, scaleOf, SCALE_MAX, withDefaultType, type TypedSql, typeOf, convertsImplicitly } from "./typed.js";
 
 /** Tells `patina_cast` that the number of decimal places is unknown. */
 const UNKNOWN_SCALE = -1;
 
-export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName): Typed {
+export function compileCast(value: TypedSql, { name, modifiers, isArray }: TypeName): TypedSql {
   // PostgreSQL identifies types and tables by numbers called oids. `20::regtype` gives the type's name, `bigint`.
   if (name === "regtype") return { sql: `patina_format_type(${coerce(value, "int8").sql})`, type: "text" };
   if (name === "regclass") return regclass(value);
@@ -28,7 +28,7 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
 }
 
 /** Applies the numbers after a type's name, as in `varchar(10)` or `numeric(10, 2)`. */
-function limitedToSize(result: Typed, name: string, [size, scale = 0]: TypeName["modifiers"]): Typed {
+function limitedToSize(result: TypedSql, name: string, [size, scale = 0]: TypeName["modifiers"]): TypedSql {
   if (size === undefined) return result;
   if (result.type === "text") return { sql: `substr(${result.sql}, 1, ${size})`, type: "text" };
   if (result.type !== "numeric" || scale > SCALE_MAX) throw unsupported(`this precision of ${name}`, "Leave it out.");
@@ -36,7 +36,7 @@ function limitedToSize(result: Typed, name: string, [size, scale = 0]: TypeName[
 }
 
 /** Compiles `::regclass`, which turns a table's oid into its name, or its name into its oid. */
-function regclass(value: Typed): Typed {
+function regclass(value: TypedSql): TypedSql {
   if (typeOf(value) === "int8")
     return { sql: `(SELECT patina_quote_ident(relname) FROM pg_class WHERE oid = ${value.sql})`, type: "text" };
   // Take the last part of a qualified name such as `public.machines`.
@@ -44,7 +44,7 @@ function regclass(value: Typed): Typed {
   return { sql: `(SELECT oid FROM pg_class WHERE relname = (${name}) COLLATE NOCASE)`, type: "regclass" };
 }
 
-export function castTo(value: Typed, type: SqlType): Typed {
+export function castTo(value: TypedSql, type: SqlType): TypedSql {
   const from = typeOf(value);
   // An untyped literal or parameter simply takes the type. A literal such as '1.50' keeps its decimal places.
   if (from === "unknown") {
@@ -60,7 +60,7 @@ export function castTo(value: Typed, type: SqlType): Typed {
   if (type === "json" && from === "text")
     return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', ${UNKNOWN_SCALE}))`, type };
   if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Extract a value with ->>.");
-  const isImplicitArrayCast = isArrayType(from) && widens(from, type);
+  const isImplicitArrayCast = isArrayType(from) && convertsImplicitly(from, type);
   if (isImplicitArrayCast) return coerce(value, type);
 
   // Everything else goes through `patina_cast`.
@@ -73,7 +73,7 @@ export function castTo(value: Typed, type: SqlType): Typed {
 }
 
 /** Returns the SQL of the value to pass to `patina_cast`. */
-function castInputSql(value: Typed, target: SqlType): string {
+function castInputSql(value: TypedSql, target: SqlType): string {
   // A time column is cast from its raw stored value, rather than from the normalised time in `value.sql`.
   if (value.stored !== undefined) return value.stored;
   // `->>` returns a JSON boolean as the text `true` or `false`. Cast to a number, it becomes 1 or 0, as in SQLite.
@@ -88,7 +88,7 @@ export function jsonText(sql: string): string {
 }
 
 function isArrayType(type: SqlType): boolean {
-  return itemOf(type) !== undefined;
+  return arrayItemTypeOf(type) !== undefined;
 }
 
 /**
@@ -104,7 +104,7 @@ function isCastable(from: SqlType, to: SqlType): boolean {
 }
 
 /** Throws if a value of this type cannot be sent to the client in the form that PostgreSQL would use. */
-export function assertReturnable({ type, isElapsed }: Omit<Typed, "sql">): void {
+export function assertReturnable({ type, isElapsed }: Omit<TypedSql, "sql">): void {
   if (isArrayType(type)) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
   if (type === "regclass") throw unsupported("a regclass as a result", "Cast it to oid.");
   // PostgreSQL prints `1 day` and `24 hours` differently, but Patina stores both as the same microseconds. Only the

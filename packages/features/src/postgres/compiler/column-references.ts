@@ -5,16 +5,16 @@
  * 2. An alias from the select list, as in `SELECT cpus * 2 AS n FROM machines WHERE n > 4`, which SQLite allows.
  * 3. A function that is called without parentheses, such as `current_date`.
  */
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 import type { Expression } from "../syntax/tree.js";
 import { compileCall } from "./calls.js";
 import { compile, fieldIn, isSameName, type Scope } from "./scope.js";
-import type { Typed } from "./typed.js";
-import { requireStable } from "./volatile.js";
+import type { TypedSql } from "./typed.js";
+import { rejectIfRandom } from "./volatile.js";
 
 const BARE_CALL = /^(user|session_user|localtime(stamp)?|current_(user|role|schema|catalog|date|time|timestamp))$/;
 
-export function compileColumn({ table, name }: Extract<Expression, { kind: "column" }>, scope: Scope): Typed {
+export function compileColumn({ table, name }: Extract<Expression, { kind: "column" }>, scope: Scope): TypedSql {
   for (let searched: Scope | undefined = scope; searched !== undefined; searched = searched.outer) {
     const column = fieldIn(searched.fields, table, name);
     if (column !== undefined) return column.value;
@@ -30,13 +30,13 @@ export function compileColumn({ table, name }: Extract<Expression, { kind: "colu
   throw noSuchColumn(name);
 }
 
-/** Repeats the aliased expression. `requireStable` rejects `random()`, whose copy would give another value. */
-function expandAlias(expression: Expression, scope: Scope): Typed {
+/** Repeats the aliased expression. `rejectIfRandom` rejects `random()`, whose copy would give another value. */
+function expandAlias(expression: Expression, scope: Scope): TypedSql {
   // Hide the select list, so that an alias cannot refer to itself.
   const value = compile(expression, { ...scope, items: [] });
-  return { ...value, sql: requireStable(value.sql, "behind an alias in this place") };
+  return { ...value, sql: rejectIfRandom(value.sql, "behind an alias in this place") };
 }
 
 function noSuchColumn(name: string): Error {
-  return refusal("42703", `column "${name}" does not exist`, "Check its name. Text goes in single quotes.");
+  return sqlStateError("42703", `column "${name}" does not exist`, "Check its name. Text goes in single quotes.");
 }

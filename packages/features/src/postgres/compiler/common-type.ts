@@ -5,15 +5,15 @@
  * - `unknown` is a quoted literal, NULL or parameter, which adopts the type of the other values.
  * - `any` means "do not convert, and let SQLite's rules apply".
  */
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import { isNumber, isTime, type Shape, type SqlType } from "../values/sql-types.js";
-import { coerce, scaleOf, type Typed, typeOf, widens } from "./typed.js";
+import { coerce, scaleOf, type TypedSql, typeOf, convertsImplicitly } from "./typed.js";
 
 /** Text that PostgreSQL may read as a number or a time. */
 const MAY_BE_NUMBER_OR_TIME = /\d|^\s*([-+]?inf(inity)?|nan|now|today|tomorrow|yesterday|epoch)\s*$/i;
 
 /** What the compiler knows about a value: its type, and for a literal its text (`literal`, which is null for NULL). */
-type ValueInfo = Omit<Typed, "sql">;
+type ValueInfo = Omit<TypedSql, "sql">;
 
 const YEAR_OR_MONTH = /^\d{4}(-\d\d)?$/;
 
@@ -29,11 +29,11 @@ export function commonType(values: readonly ValueInfo[], use: "comparison" | "ch
     if (isComparison && isTime(type) && isTextOrAny(common)) return type;
     if (isComparison && isTime(common) && isTextOrAny(type)) return common;
     if (common === "any" || type === "any") return "any";
-    // Otherwise the wider type wins. `widens(from, to)` is true from an integer to a float, for example.
-    if (widens(common, type)) return type;
-    if (widens(type, common)) return common;
+    // Otherwise the wider type wins. `convertsImplicitly(from, to)` is true from an integer to a float, for example.
+    if (convertsImplicitly(common, type)) return type;
+    if (convertsImplicitly(type, common)) return common;
     const cause = `the types ${common} and ${type} cannot be ${isComparison ? "compared" : "matched"}`;
-    throw refusal(isComparison ? "42883" : "42804", cause, "Cast one of them, as in value::text.");
+    throw sqlStateError(isComparison ? "42883" : "42804", cause, "Cast one of them, as in value::text.");
   }, "unknown");
 }
 
@@ -87,7 +87,7 @@ export function commonShape(values: readonly ValueInfo[]): ValueInfo {
 }
 
 /** Compiles a choice such as CASE. It converts the values to their common type, and `write` combines their SQL. */
-export function oneOf(values: readonly Typed[], write: (sqls: string[]) => string): Typed {
+export function combineInCommonType(values: readonly TypedSql[], write: (sqls: string[]) => string): TypedSql {
   const shape = commonShape(values);
   const type = shape.type === "unknown" ? "text" : shape.type;
   return { ...shape, type, sql: write(values.map((value) => coerce(value, type).sql)) };

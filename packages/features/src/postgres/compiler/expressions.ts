@@ -3,31 +3,31 @@
  * compiler's central switch. It handles literals, parameters, subqueries, COLLATE, subscripts and CASE itself, and
  * delegates the other kinds.
  *
- * The result is a `Typed`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL has the type `unknown` until
+ * The result is a `TypedSql`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL has the type `unknown` until
  * its context gives it a type. `scope` holds the visible names. `compile` is `compileExpression` with a depth limit.
  */
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 import type { Case, Expression, Query } from "../syntax/tree.js";
-import { inNumericRange } from "../values/numbers.js";
-import { isNumber, itemOf } from "../values/sql-types.js";
+import { checkedNumeric } from "../values/numbers.js";
+import { isNumber, arrayItemTypeOf } from "../values/sql-types.js";
 import { fromText } from "../values/text-forms.js";
 import { compileCall } from "./calls.js";
 import { compileCast } from "./casts.js";
 import { compileColumn } from "./column-references.js";
-import { oneOf } from "./common-type.js";
-import { comparable, compileBetween, compileInArray, compileInList, compileInQuery } from "./comparisons.js";
+import { combineInCommonType } from "./common-type.js";
+import { compileInCommonType, compileBetween, compileInArray, compileInList, compileInQuery } from "./comparisons.js";
 import { compileBinary, compilePrefix } from "./operator-expressions.js";
-import { assertWidth, compile, type Scope, tableFrom } from "./scope.js";
-import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf } from "./typed.js";
+import { assertColumnCount, compile, type Scope, finalizeRelation } from "./scope.js";
+import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlLiteralOf, type TypedSql, typeOf } from "./typed.js";
 
-export function compileExpression(node: Expression, scope: Scope): Typed {
+export function compileExpression(node: Expression, scope: Scope): TypedSql {
   switch (node.kind) {
     case "number":
       return compileNumber(node.text);
     case "string":
-      return { sql: sqlOf(node.text), type: "unknown", literal: node.text };
+      return { sql: sqlLiteralOf(node.text), type: "unknown", literal: node.text };
     case "blob":
-      return { sql: sqlOf(fromText(`\\x${node.text}`, "bytea")), type: "bytea" };
+      return { sql: sqlLiteralOf(fromText(`\\x${node.text}`, "bytea")), type: "bytea" };
     case "null":
       return { sql: "NULL", type: "unknown", literal: null };
     case "boolean":
@@ -59,7 +59,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
     case "call":
       return compileCall(node, scope);
     case "exists":
-      return bool(`EXISTS (${tableFrom(scope.context.query(node.query, scope)).sql})`);
+      return bool(`EXISTS (${finalizeRelation(scope.context.query(node.query, scope)).sql})`);
     case "subquery":
       return compileScalarSubquery(node.query, scope);
     default:
@@ -70,27 +70,31 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
   }
 }
 
-function compileNumber(text: string): Typed {
+function compileNumber(text: string): TypedSql {
   const isInt64 = /^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n;
   if (isInt64) return { sql: String(BigInt(text)), type: "int8" };
   const isZero = !/^[^e]*[1-9]/.test(text);
-  inNumericRange(Number(text), isZero); // Throws if the literal overflows or underflows a double.
+  checkedNumeric(Number(text), isZero); // Throws if the literal overflows or underflows a double.
   // The scale is the number of decimal places. It is left unknown for a literal with an exponent.
   const decimalPlaces = /^\d*\.?(\d*)$/.exec(text)?.[1]?.length;
   const hasScale = decimalPlaces !== undefined && decimalPlaces <= SCALE_MAX;
   return { sql: text, type: "numeric", scale: hasScale ? decimalPlaces : undefined };
 }
 
-function compileParameter(place: number, { context }: Scope): Typed {
+function compileParameter(place: number, { context }: Scope): TypedSql {
   // All uses of a parameter share one object, so the type that is inferred at one use applies to the others.
   const shared = context.parameters[place - 1];
   if (shared !== undefined) return { sql: `:p${place}`, type: shared.type, parameter: shared };
-  throw refusal("42P02", `there is no parameter $${place}`, "Send the values with the statement, numbered from $1.");
+  throw sqlStateError(
+    "42P02",
+    `there is no parameter $${place}`,
+    "Send the values with the statement, numbered from $1.",
+  );
 }
 
-function compileScalarSubquery(query: Query, scope: Scope): Typed {
-  const { sql: querySql, columns } = tableFrom(scope.context.query(query, scope));
-  assertWidth(columns.length, 1);
+function compileScalarSubquery(query: Query, scope: Scope): TypedSql {
+  const { sql: querySql, columns } = finalizeRelation(scope.context.query(query, scope));
+  assertColumnCount(columns.length, 1);
   const [typeOfOnlyColumn] = columns;
   // If the subquery has several rows, PostgreSQL fails, whereas SQLite takes the first row. `patina_single` therefore
   // checks the row count before it returns `c0`, the subquery's only column.
@@ -98,15 +102,15 @@ function compileScalarSubquery(query: Query, scope: Scope): Typed {
   return { ...(typeOfOnlyColumn ?? { type: "text" }), sql };
 }
 
-function collated(value: Typed, name: string): Typed {
+function collated(value: TypedSql, name: string): TypedSql {
   if (name === "default" || isNumber(typeOf(value))) return value;
   const collation = /^(c|posix)$/i.test(name) ? "binary" : name;
   if (!/^(binary|nocase|rtrim)$/i.test(collation)) throw unsupported(`the collation ${name}`, 'Use "C" or NOCASE.');
   return { sql: `(${coerce(value, "text").sql} COLLATE ${collation})`, type: "text" };
 }
 
-function compileSubscript(array: Typed, index: Typed): Typed {
-  const type = itemOf(typeOf(array));
+function compileSubscript(array: TypedSql, index: TypedSql): TypedSql {
+  const type = arrayItemTypeOf(typeOf(array));
   if (type === undefined) throw unsupported(`a subscript of ${typeOf(array)}`, "Use -> for JSON.");
   // Arrays are stored as JSON, which counts from 0, whereas PostgreSQL counts from 1. An index below 1 must give NULL,
   // but SQLite would count a negative index from the array's end.
@@ -114,19 +118,19 @@ function compileSubscript(array: Typed, index: Typed): Typed {
   return { sql: `(${array.sql} ->> (${positiveIndexOrNull} - 1))`, type };
 }
 
-function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Typed {
+function compileCase({ subject, branches, otherwise }: Case, scope: Scope): TypedSql {
   const whens = branches.map(({ when }) => when);
   // In `CASE WHEN a > 1`, each WHEN is a condition. In `CASE a WHEN 1`, each WHEN is compared with the subject `a`.
   const [subjectSql, ...tests] =
     subject === undefined
       ? ["", ...whens.map((when) => condition(compile(when, scope)))]
-      : comparable([subject, ...whens], scope);
+      : compileInCommonType([subject, ...whens], scope);
   const results = [...branches.map(({ result }) => result), otherwise ?? ({ kind: "null" } as const)];
   const compiledResults = results.map((result) => compile(result, scope));
   const caseSql = (resultSqls: string[]): string => {
     const branchSqls = tests.map((test, i) => `WHEN ${test} THEN ${resultSqls[i]}`);
     return `CASE ${subjectSql} ${branchSqls.join(" ")} ELSE ${resultSqls.at(-1)} END`;
   };
-  // `oneOf` first converts all results to their common type.
-  return withDefaultType(oneOf(compiledResults, caseSql));
+  // `combineInCommonType` first converts all results to their common type.
+  return withDefaultType(combineInCommonType(compiledResults, caseSql));
 }

@@ -5,11 +5,11 @@
  * USING and NATURAL are rewritten as ON. For example, `a JOIN b USING (id)` becomes `a JOIN b ON a.id = b.id`, and gets
  * a new field `id`. The original two fields are marked `isMerged`, so that they are found only as `a.id` and `b.id`.
  */
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import type { Join } from "../syntax/tree.js";
-import { commonType, oneOf } from "./common-type.js";
+import { commonType, combineInCommonType } from "./common-type.js";
 import { compile, type Field, fieldIn, type Scope } from "./scope.js";
-import { coerce, condition, type Typed } from "./typed.js";
+import { coerce, condition, type TypedSql } from "./typed.js";
 
 export interface From {
   readonly sql: string;
@@ -23,9 +23,9 @@ export function joinSources({ side, on, using, ...sources }: Join, left: From, r
   const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
   const pairs = names.map((name) => [usingColumn(left, name), usingColumn(right, name)] as const);
   // An outer join fills the unmatched side with NULLs, so a merged column reads the side that keeps all its rows. In a
-  // FULL join, either side may be NULL, so the column reads both. `oneOf` converts them to their common type.
+  // FULL join, either side may be NULL, so the column reads both. `combineInCommonType` converts them to their common type.
   const merged = pairs.map(([one, other]): Field => {
-    const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
+    const either = combineInCommonType([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
     const preserved = side === "right" ? other : one;
     return { table: undefined, name: one.name, value: side === "full" ? either : preserved.value };
   });
@@ -46,10 +46,10 @@ export function joinSources({ side, on, using, ...sources }: Join, left: From, r
 function usingColumn({ fields }: From, name: string): Field {
   const field = fieldIn(fields, undefined, name);
   if (field !== undefined) return field;
-  throw refusal("42703", `column "${name}" of USING does not exist on both sides`, "Join with ON.");
+  throw sqlStateError("42703", `column "${name}" of USING does not exist on both sides`, "Join with ON.");
 }
 
-function equalitySql(left: Typed, right: Typed): string {
+function equalitySql(left: TypedSql, right: TypedSql): string {
   const type = commonType([left, right], "comparison");
   return `${coerce(left, type).sql} = ${coerce(right, type).sql}`;
 }

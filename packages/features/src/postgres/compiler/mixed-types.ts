@@ -3,11 +3,11 @@
  * SQLite, and use text as a number or a number as text, as in `sum(meta ->> 'cpus')`. This file makes them work.
  * PostgreSQL would reject them, so no valid PostgreSQL query changes its result.
  *
- * A `Typed` is a fragment of SQL with its type. These functions change that type to `any` (known only at run time),
+ * A `TypedSql` is a fragment of SQL with its type. These functions change that type to `any` (known only at run time),
  * which passes the compiler's type checks. `loose: "number"` marks a number that was computed from text.
  */
 import { isNumber, isTime } from "../values/sql-types.js";
-import { coerce, type Typed, typeOf } from "./typed.js";
+import { coerce, type TypedSql, typeOf } from "./typed.js";
 
 const TEXT_FUNCTIONS =
   /^(operator i?like|substr|substring|length|octet_length|replace|lower|upper|[blr]trim|instr|unicode|string_agg)$/;
@@ -18,7 +18,7 @@ const NUMBER_FUNCTIONS =
  * Converts text to a number. The query fails unless the whole text is a number. SQLite's own conversion would use just
  * the leading digits, so subtracting two dates that are stored as text would silently subtract their years.
  */
-export function asNumber(value: Typed): Typed {
+export function asNumber(value: TypedSql): TypedSql {
   if (typeOf(value) === "text")
     return { sql: `patina_number(${coerce(value, "any").sql})`, type: "any", loose: "number" };
   // A number that was computed from text may be an integer or a float at run time, so it gets the type `any` too.
@@ -26,14 +26,14 @@ export function asNumber(value: Typed): Typed {
 }
 
 /** Makes a number or a time usable as text, by returning its stored value with the type `any`. */
-export function asStored(value: Typed): Typed {
+export function asStored(value: TypedSql): TypedSql {
   const type = typeOf(value);
   // Only a time column has `stored`, which reads the time as it was written. Its `sql` would reformat the time.
   return isNumber(type) || isTime(type) ? { sql: value.stored ?? value.sql, type: "any" } : value;
 }
 
 /** Converts a function's arguments, so that a text function accepts numbers, and a number function accepts text. */
-export function argumentsFor(name: string, args: readonly Typed[]): readonly Typed[] {
+export function adaptArgumentTypes(name: string, args: readonly TypedSql[]): readonly TypedSql[] {
   const [first, ...rest] = args;
   if (first === undefined) return args;
   if (TEXT_FUNCTIONS.test(name)) {
@@ -52,7 +52,7 @@ export function argumentsFor(name: string, args: readonly Typed[]): readonly Typ
  * Gives a view's column the type `any` if the column uses text as a number, as `(meta ->> 'cpus') * 2` does. PostgreSQL
  * has no type for such a column, so the column returns whatever SQLite computes.
  */
-export function inView(value: Typed): Typed {
+export function asViewColumn(value: TypedSql): TypedSql {
   // `patina_number` comes from `asNumber` above. `patina_member_value` reads a JSON number as a number, not as text.
   const usesTextOrJsonAsNumber = /patina_(member_value|number)\(/.test(value.sql);
   return usesTextOrJsonAsNumber ? { sql: value.sql, type: "any" } : value;

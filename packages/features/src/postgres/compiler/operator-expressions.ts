@@ -1,20 +1,20 @@
 /**
  * Translates PostgreSQL's prefix expressions (`-a`) and binary expressions (`a + b`) into SQLite's SQL. Each result is
- * a `Typed`: the SQL together with its PostgreSQL type. This file handles prefix operators, comparisons, AND, OR and
+ * a `TypedSql`: the SQL together with its PostgreSQL type. This file handles prefix operators, comparisons, AND, OR and
  * the addition of months. `compileOperator` handles the remaining binary operators.
  */
 import type { Expression } from "../syntax/tree.js";
 import { isNumber, type SqlType } from "../values/sql-types.js";
 import { intervalOf } from "../values/times.js";
 import { shiftedBy } from "./arithmetic-operators.js";
-import { comparable, compileIs } from "./comparisons.js";
+import { compileInCommonType, compileIs } from "./comparisons.js";
 import { asNumber } from "./mixed-types.js";
 import { compileOperator } from "./operators.js";
 import { compile, type Scope } from "./scope.js";
-import { bool, coerce, condition, type Typed, typeOf, withDefaultType } from "./typed.js";
+import { bool, coerce, condition, type TypedSql, typeOf, withDefaultType } from "./typed.js";
 
 /** Compiles `not`, a sign, or `~` (bitwise NOT). */
-export function compilePrefix(operator: string, operand: Typed): Typed {
+export function compilePrefix(operator: string, operand: TypedSql): TypedSql {
   if (operator === "not") return bool(`NOT ${condition(operand)}`);
   const resultType = operator === "~" ? "int8" : typeAfterSign(typeOf(operand));
   // Text is accepted as a number. `loose` marks a number that came from text, and the result keeps that mark.
@@ -27,11 +27,14 @@ function typeAfterSign(type: SqlType): SqlType {
   return isNumber(type) || type === "interval" ? type : "float8";
 }
 
-export function compileBinary({ operator, left, right }: Extract<Expression, { kind: "binary" }>, scope: Scope): Typed {
+export function compileBinary(
+  { operator, left, right }: Extract<Expression, { kind: "binary" }>,
+  scope: Scope,
+): TypedSql {
   if (operator === "is") return compileIs(left, right, scope);
   const isEquality = operator === "=" || operator === "<>";
   if (isEquality || /^[<>]=?$/.test(operator)) {
-    const operandsInCommonType = comparable([left, right], scope, isEquality);
+    const operandsInCommonType = compileInCommonType([left, right], scope, isEquality);
     return bool(operandsInCommonType.join(` ${operator} `));
   }
   const first = compile(left, scope);
@@ -51,7 +54,7 @@ export function compileBinary({ operator, left, right }: Extract<Expression, { k
  * Compiles `time ± interval '1 month 2 days'`, and returns undefined unless `right` is an interval literal with months.
  * Other intervals are held as microseconds, which cannot express a month, because months differ in length.
  */
-function tryShiftByMonths(time: Typed, operator: string, right: Expression): Typed | undefined {
+function tryShiftByMonths(time: TypedSql, operator: string, right: Expression): TypedSql | undefined {
   if (operator !== "+" && operator !== "-") return undefined;
   // An interval literal is parsed as a cast of a string.
   if (right.kind !== "cast" || right.type.name !== "interval" || right.operand.kind !== "string") return undefined;

@@ -3,7 +3,7 @@
  * concatenation, pattern matching and JSON access, and delegates arithmetic; comparisons are in `comparisons.ts`. Where
  * SQLite behaves differently, the SQL calls a `patina_` function instead, so `a ^ b` becomes `patina_power(a, b)`.
  *
- * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. `coerce` converts it to another type.
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. `coerce` converts it to another type.
  */
 import { unsupported } from "../refusals.js";
 import { isPath } from "../values/json.js";
@@ -11,9 +11,9 @@ import type { SqlType } from "../values/sql-types.js";
 import { compileArithmetic, noSuchOperator } from "./arithmetic-operators.js";
 import { castTo, jsonText } from "./casts.js";
 import { asNumber, asStored } from "./mixed-types.js";
-import { bool, coerce, withDefaultType, type Typed, typeOf } from "./typed.js";
+import { bool, coerce, withDefaultType, type TypedSql, typeOf } from "./typed.js";
 
-export function compileOperator(operator: string, left: Typed, right: Typed): Typed {
+export function compileOperator(operator: string, left: TypedSql, right: TypedSql): TypedSql {
   const operandsAs = (type: SqlType): string => `${coerce(left, type).sql},${coerce(right, type).sql}`;
   if (["+", "-", "*", "/", "%"].includes(operator)) return compileArithmetic(operator, left, right);
   if (["&", "|", "<<", ">>"].includes(operator)) return compileBitwise(operator, left, right);
@@ -25,7 +25,7 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
   throw unsupported(`the operator ${operator}`, "Use -> and ->> for JSON, and = ANY for arrays.");
 }
 
-function compileBitwise(operator: string, left: Typed, right: Typed): Typed {
+function compileBitwise(operator: string, left: TypedSql, right: TypedSql): TypedSql {
   const [leftSql, rightSql] = [left, right].map((side) => coerce(asNumber(side), "int8").sql);
   // `patina_bits` rejects a shift count outside 0 to 63.
   const isShift = operator === "<<" || operator === ">>";
@@ -34,12 +34,12 @@ function compileBitwise(operator: string, left: Typed, right: Typed): Typed {
 }
 
 /** Returns an operand of GLOB as text. A number or a time gives the text of its stored value. */
-function globOperand(value: Typed): string {
+function globOperand(value: TypedSql): string {
   return coerce(asStored(value), "text").sql;
 }
 
 /** Extracts a member of a JSON object or array. The type `any` stands for an untyped SQLite value. */
-function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): Typed {
+function compileJsonAccess(operator: "->" | "->>", left: TypedSql, right: TypedSql): TypedSql {
   const json = jsonText(coerce(left, typeOf(left) === "json" ? "json" : "text").sql);
   const key = withDefaultType(right);
   if (!["text", "int8", "any"].includes(key.type)) throw noSuchOperator(operator, left, right);
@@ -57,11 +57,11 @@ function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): T
 }
 
 /** Gives an untyped operand of `||` a type: `bytea` if the other operand has that type, and otherwise `text`. */
-function concatOperand(value: Typed, other: Typed): Typed {
+function concatOperand(value: TypedSql, other: TypedSql): TypedSql {
   return typeOf(value) === "unknown" && typeOf(other) === "bytea" ? coerce(value, "bytea") : withDefaultType(value);
 }
 
-function concatenation(left: Typed, right: Typed): Typed {
+function concatenation(left: TypedSql, right: TypedSql): TypedSql {
   if (left.type === "bytea" && right.type === "bytea")
     return { sql: `CAST(${left.sql} || ${right.sql} AS BLOB)`, type: "bytea" };
   return { sql: `(${castTo(left, "text").sql} || ${castTo(right, "text").sql})`, type: "text" };

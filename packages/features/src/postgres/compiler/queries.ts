@@ -10,17 +10,17 @@ import { unsupported } from "../refusals.js";
 import type { Body, Expression, Query } from "../syntax/tree.js";
 import { castTo } from "./casts.js";
 import { commonShape } from "./common-type.js";
-import { assertWidth, type Column, compile, deeper, type Relation, type Scope } from "./scope.js";
+import { assertColumnCount, type Column, compile, withinComplexityLimits, type Relation, type Scope } from "./scope.js";
 import { compileSelect, resultPositionOf } from "./select.js";
 import { coerce } from "./typed.js";
-import { fenced } from "./volatile.js";
+import { preventInliningIfRandom } from "./volatile.js";
 import { compileWithQuery } from "./with-queries.js";
 
 const NO_LIMIT = -1;
 
 export function compileQuery(query: Query, outer: Scope): Relation {
-  // `deeper` enforces the limits on a statement's nesting and size.
-  return deeper(outer, () => {
+  // `withinComplexityLimits` enforces the limits on a statement's nesting and size.
+  return withinComplexityLimits(outer, () => {
     const visibleWithQueries = new Map(outer.named);
     // `isFilter` is true inside a WHERE or ON condition. Reset it, so that a subquery does not inherit it.
     const scope = { ...outer, named: visibleWithQueries, isFilter: false };
@@ -34,9 +34,10 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     return {
       columns: relation.columns,
       // SQLite may inline a subquery, and then evaluates the subquery's `random()` at every use. A LIMIT prevents the
-      // inlining, so `fenced` adds a dummy LIMIT if the query calls `random()` and has no LIMIT of its own.
+      // inlining, so `preventInliningIfRandom` adds a dummy LIMIT if the query calls `random()` and has no LIMIT of its own.
       sql: (types) =>
-        withClause + (limitClause === "" ? fenced(relation.sql(types)) : relation.sql(types) + limitClause),
+        withClause +
+        (limitClause === "" ? preventInliningIfRandom(relation.sql(types)) : relation.sql(types) + limitClause),
     };
   });
 }
@@ -80,7 +81,10 @@ function compileBody(body: Body, scope: Scope): Relation {
   if (body.kind === "query") return asSubquery(compileQuery(body, scope));
   if (body.kind === "values") return compileValues(body.rows, scope);
   // The remaining kind, "set", is a UNION, INTERSECT or EXCEPT.
-  const [left, right] = deeper(scope, () => [compileBody(body.left, scope), compileBody(body.right, scope)] as const);
+  const [left, right] = withinComplexityLimits(
+    scope,
+    () => [compileBody(body.left, scope), compileBody(body.right, scope)] as const,
+  );
   // In `a UNION b INTERSECT c`, PostgreSQL evaluates the INTERSECT first, whereas SQLite goes from left to right. A set
   // operation on the right therefore becomes a subquery.
   const rightOperand = body.right.kind === "set" ? asSubquery(right) : right;
@@ -109,6 +113,6 @@ function compileValues(nodes: readonly (readonly Expression[])[], scope: Scope):
 /** Returns the result's columns. Each column gets its name from the first row, and a type that fits all rows. */
 function commonColumns(rows: readonly (readonly Column[])[]): Column[] {
   const [first = []] = rows;
-  for (const row of rows) assertWidth(row.length, first.length);
+  for (const row of rows) assertColumnCount(row.length, first.length);
   return first.map(({ name }, i) => ({ ...commonShape(rows.flatMap((row) => row[i] ?? [])), name }));
 }

@@ -5,11 +5,11 @@
  * work.
  */
 import { foldName } from "@patina/database/threads";
-import { refusal, tooComplex } from "../refusals.js";
+import { sqlStateError, tooComplex } from "../refusals.js";
 import { DEPTH_MAX } from "../syntax/cursor.js";
 import type { Expression, Query, Select } from "../syntax/tree.js";
 import type { SqlType } from "../values/sql-types.js";
-import type { Typed } from "./typed.js";
+import type { TypedSql } from "./typed.js";
 
 /**
  * Limits the compiler's work. Aliases and recursive queries are compiled repeatedly, so even short SQL could take very
@@ -17,8 +17,8 @@ import type { Typed } from "./typed.js";
  */
 const STEPS_MAX = 500_000;
 
-/** A column's name and type. `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. */
-export interface Column extends Omit<Typed, "sql"> {
+/** A column's name and type. `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. */
+export interface Column extends Omit<TypedSql, "sql"> {
   readonly name: string;
   /** Set for a view's text column that SQLite may compute as a number, as it does with `->>`. */
   readonly needsCast?: boolean;
@@ -44,7 +44,7 @@ export interface Table {
 export interface Field {
   readonly table: string | undefined;
   readonly name: string;
-  readonly value: Typed;
+  readonly value: TypedSql;
   /**
    * Set for a column that a USING join has merged into another field. It can then be found only with its table's name.
    */
@@ -60,7 +60,7 @@ export interface Context {
   /** Set while inferring a view's column types. A column that cannot be compiled then gets the type `any`. */
   readonly isView: boolean;
   /** This and `query` are the compiler's recursive entry points. They are passed in to avoid circular imports. */
-  readonly expression: (node: Expression, scope: Scope) => Typed;
+  readonly expression: (node: Expression, scope: Scope) => TypedSql;
   readonly query: (node: Query, scope: Scope) => Relation;
   /** Counts the names generated so far, the compilation steps taken, and the current nesting depth. */
   readonly used: { names: number; steps: number; depth: number };
@@ -79,12 +79,12 @@ export interface Scope {
   readonly isFilter?: boolean;
 }
 
-export function compile(node: Expression, scope: Scope): Typed {
-  return deeper(scope, () => scope.context.expression(node, scope));
+export function compile(node: Expression, scope: Scope): TypedSql {
+  return withinComplexityLimits(scope, () => scope.context.expression(node, scope));
 }
 
 /** Runs one nested step of compilation, and enforces the limits on depth and on total steps. */
-export function deeper<T>({ context: { used } }: Scope, work: () => T): T {
+export function withinComplexityLimits<T>({ context: { used } }: Scope, work: () => T): T {
   if (++used.steps > STEPS_MAX) throw tooComplex("is too large");
   if (used.depth >= DEPTH_MAX) throw tooComplex(`has more than ${DEPTH_MAX} levels`);
   used.depth++;
@@ -96,7 +96,7 @@ export function deeper<T>({ context: { used } }: Scope, work: () => T): T {
 }
 
 /** Generates a unique table alias, so that SQLite cannot resolve a name differently from the compiler. */
-export function newName({ context }: Scope): string {
+export function newTableAlias({ context }: Scope): string {
   return `patina_${++context.used.names}`;
 }
 
@@ -112,7 +112,7 @@ export function fieldIn(fields: readonly Field[], table: string | undefined, nam
   const exactMatches = matchesIgnoringCase.filter((field) => field.name === name);
   const matches = exactMatches.length > 0 ? exactMatches : matchesIgnoringCase;
   if (matches.length <= 1) return matches[0];
-  throw refusal("42702", `column reference "${name}" is ambiguous`, "Qualify it with the name of its table.");
+  throw sqlStateError("42702", `column reference "${name}" is ambiguous`, "Qualify it with the name of its table.");
 }
 
 /** A column that is a parameter has the type inferred for that parameter. A column without any type becomes text. */
@@ -123,7 +123,7 @@ function typesOf({ columns }: Relation): SqlType[] {
 }
 
 /** Generates a query's SQL with its own column types, for places where nothing else dictates them. */
-export function tableFrom(relation: Relation): Table {
+export function finalizeRelation(relation: Relation): Table {
   const types = typesOf(relation);
   // The outer query also needs each column's decimal places (`scale`), whether it is a difference of two times
   // (`isElapsed`), and whether it may be mixed with numbers as in SQLite (`loose`).
@@ -137,9 +137,9 @@ export function tableFrom(relation: Relation): Table {
   return { sql: relation.sql(types), columns };
 }
 
-export function assertWidth(found: number, wanted: number): void {
+export function assertColumnCount(found: number, wanted: number): void {
   if (found === wanted) return;
-  throw refusal(
+  throw sqlStateError(
     "42601",
     `found ${found} columns, but expected ${wanted}`,
     "Give both sides the same number of columns.",

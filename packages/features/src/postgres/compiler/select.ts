@@ -6,22 +6,22 @@
  */
 import { AppError } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
-import { refusal, tooComplex } from "../refusals.js";
+import { sqlStateError, tooComplex } from "../refusals.js";
 import type { Expression, Item, Select, Sort } from "../syntax/tree.js";
 import { columnNameOf } from "./column-names.js";
-import { inView } from "./mixed-types.js";
+import { asViewColumn } from "./mixed-types.js";
 import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
-import { assertOrdered, keySql, windowSql } from "./sort-keys.js";
+import { assertSortable, keySql, windowSql } from "./sort-keys.js";
 import { compileFrom } from "./sources.js";
-import { coerce, condition, jsonAsText, type Typed } from "./typed.js";
-import { requireStable } from "./volatile.js";
+import { coerce, condition, jsonAsText, type TypedSql } from "./typed.js";
+import { rejectIfRandom } from "./volatile.js";
 
 /** SQLite's own limit. */
 const COLUMNS_MAX = 2000;
 const NOT_FOUND = -1;
 
 /** A column of the result: its name, its SQLite SQL and its PostgreSQL type. */
-type ResultColumn = Typed & Column;
+type ResultColumn = TypedSql & Column;
 
 export function compileSelect(select: Select, order: readonly Sort[], outer: Scope): Relation {
   // 1. FROM sees only the enclosing query, and provides the input columns (`fields`).
@@ -59,7 +59,7 @@ function expandStar(table: string | undefined, scope: Scope): ResultColumn[] {
   );
   if (fields.length > 0) return fields.map(({ name, value }) => ({ ...value, name }));
   const star = table === undefined ? "*" : `${table}.*`;
-  throw refusal("42P01", `FROM has no table for ${star}`, "Name the table in FROM.");
+  throw sqlStateError("42P01", `FROM has no table for ${star}`, "Name the table in FROM.");
 }
 
 function compileResultColumn({ value, alias }: Extract<Item, { kind: "value" }>, scope: Scope): ResultColumn {
@@ -67,8 +67,8 @@ function compileResultColumn({ value, alias }: Extract<Item, { kind: "value" }>,
     // A plain column keeps the spelling that its table declares, even if the query uses another case.
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
     const typed = compile(value, scope);
-    // `inView` gives the type `any` to a column that has no PostgreSQL type, such as text that is used as a number.
-    const result = scope.context.isView ? inView(typed) : typed;
+    // `asViewColumn` gives the type `any` to a column that has no PostgreSQL type, such as text that is used as a number.
+    const result = scope.context.isView ? asViewColumn(typed) : typed;
     return { ...result, name: alias ?? declared ?? columnNameOf(value) };
   } catch (thrown) {
     // A view's column may use SQL that only SQLite understands. Give it the type `any`, so that the view stays usable.
@@ -84,9 +84,9 @@ function compileClausesAfterFrom(
   scope: Scope,
 ): string {
   // SQLite may turn DISTINCT with ORDER BY into GROUP BY, and then evaluates each column twice. A column that calls
-  // `random()` would get two different values, so `requireStable` rejects it.
+  // `random()` would get two different values, so `rejectIfRandom` rejects it.
   if (select.isDistinct && order.length > 0)
-    for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
+    for (const { sql } of columns) rejectIfRandom(sql, "with DISTINCT and ORDER BY");
   // `isFilter` makes a `random()` in the condition run once for each input row.
   const conditionSql = (node: Expression | undefined, { isFilter }: { isFilter: boolean }): string[] =>
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
@@ -118,10 +118,10 @@ function groupKeySql(node: Expression, columns: readonly ResultColumn[], scope: 
   if (position === undefined) {
     // The key is an input column or an expression, as in `GROUP BY lower(app)`.
     const key = jsonAsText(compile(node, scope));
-    return requireStable(keySql(key), "in GROUP BY");
+    return rejectIfRandom(keySql(key), "in GROUP BY");
   }
   // The key is a result column, as in `GROUP BY 2` or `GROUP BY alias`.
-  requireStable(columns[position - 1]?.sql ?? "", "in GROUP BY");
+  rejectIfRandom(columns[position - 1]?.sql ?? "", "in GROUP BY");
   return String(position);
 }
 
@@ -130,11 +130,11 @@ export function resultPositionOf(node: Expression, columns: readonly Column[]): 
   const at = indexOfResultColumn(node, columns);
   const column = columns[at];
   if (column !== undefined) {
-    assertOrdered(column.type);
+    assertSortable(column.type);
     return at + 1;
   }
   if (node.kind !== "number") return undefined;
-  throw refusal("42P10", `position ${node.text} is not in the select list`, "Count the columns from 1.");
+  throw sqlStateError("42P10", `position ${node.text} is not in the select list`, "Count the columns from 1.");
 }
 
 /** Returns the zero-based index that a number or name refers to, which may be out of range. An exact spelling wins. */

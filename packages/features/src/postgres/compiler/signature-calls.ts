@@ -1,7 +1,7 @@
 /**
  * Compiles a PostgreSQL function call by looking it up in the table of signatures. A signature lists the types that a
  * function `takes`, its result type, and a template of SQLite SQL. For example, `position(text, text)` has the template
- * `instr($2, $1)`. A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type.
+ * `instr($2, $1)`. A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type.
  *
  * An exact match of the argument types is preferred, then implicit widening (such as an integer to a float), and
  * finally reading text as a timestamp or as JSON.
@@ -11,13 +11,13 @@ import type { Call } from "../syntax/tree.js";
 import type { SqlType } from "../values/sql-types.js";
 import { jsonText } from "./casts.js";
 import { type Signature, SIGNATURES } from "./signatures.js";
-import { coerce, SCALE_MAX, withDefaultType, type Typed, typeOf, widens } from "./typed.js";
+import { coerce, SCALE_MAX, withDefaultType, type TypedSql, typeOf, convertsImplicitly } from "./typed.js";
 
 /**
  * A compiled call. For an aggregate, `sql` still has the placeholder `(#)`, and `aggregated` holds the arguments for
  * it.
  */
-export type CompiledCall = Typed & { readonly aggregated?: readonly string[] };
+export type CompiledCall = TypedSql & { readonly aggregated?: readonly string[] };
 
 type TypeTest = (from: SqlType, to: SqlType) => boolean;
 
@@ -26,7 +26,7 @@ const WILDCARD = "*";
 const MICROSECOND_DIGITS = 6;
 
 /** Converts a call's arguments to the types of the signature that fits them, and fills in that signature's SQL. */
-export function compileBySignature(call: Call, given: readonly Typed[]): CompiledCall {
+export function compileBySignature(call: Call, given: readonly TypedSql[]): CompiledCall {
   const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
   const args = given.map((arg, i) => {
     const type = parameterType(takes, i);
@@ -45,7 +45,7 @@ export function compileBySignature(call: Call, given: readonly Typed[]): Compile
  * The declared result `same` copies the first argument's type with its details: the number of decimal places (`scale`),
  * and whether an interval is the difference of two times (`isElapsed`).
  */
-function resultTypeOf(call: Call, declared: Signature["result"], first: Typed | undefined): Omit<Typed, "sql"> {
+function resultTypeOf(call: Call, declared: Signature["result"], first: TypedSql | undefined): Omit<TypedSql, "sql"> {
   if (declared === "same") return { type: first?.type ?? "text", scale: first?.scale, isElapsed: first?.isElapsed };
   return { type: declared, scale: decimalPlacesOf(call), isElapsed: false };
 }
@@ -102,7 +102,7 @@ function fitsExactly(from: SqlType, to: SqlType): boolean {
 
 /** Every type widens to `any`, but a signature for `any` is meant only for values without a declared type. */
 function fitsByWidening(from: SqlType, to: SqlType): boolean {
-  return to !== "any" && widens(from, to);
+  return to !== "any" && convertsImplicitly(from, to);
 }
 
 function fitsByParsingText(from: SqlType, to: SqlType): boolean {

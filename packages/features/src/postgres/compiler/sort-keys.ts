@@ -6,9 +6,9 @@
 import { quoteName } from "@patina/database/threads";
 import { unsupported } from "../refusals.js";
 import type { Sort, Window } from "../syntax/tree.js";
-import { itemOf, type SqlType } from "../values/sql-types.js";
+import { arrayItemTypeOf, type SqlType } from "../values/sql-types.js";
 import { compile, type Scope } from "./scope.js";
-import { withDefaultType, type Typed } from "./typed.js";
+import { withDefaultType, type TypedSql } from "./typed.js";
 
 /** Writes the parentheses after OVER. `base` names a window to extend, and `frame` is SQL like ` rows 2 preceding`. */
 export function windowSql({ base, partition, order, frame }: Window, scope: Scope): string {
@@ -27,14 +27,14 @@ export function orderSql(order: readonly Sort[], scope: Scope): string {
 /**
  * Returns the SQL for a sort or group key. An integer constant gets `+ 0`, or SQLite would read it as a column number.
  */
-export function keySql(value: Typed): string {
-  assertOrdered(value.type);
+export function keySql(value: TypedSql): string {
+  assertSortable(value.type);
   const { sql } = withDefaultType(value);
   return /^[-+(\d)]+$/.test(sql) ? `(${sql} + 0)` : sql;
 }
 
-export function assertOrdered(type: SqlType): void {
-  const isArray = itemOf(type) !== undefined;
+export function assertSortable(type: SqlType): void {
+  const isArray = arrayItemTypeOf(type) !== undefined;
   if (type === "json" || isArray)
     throw unsupported(`sorting or grouping by ${type}`, "Use a value that you extract with ->>.");
 }

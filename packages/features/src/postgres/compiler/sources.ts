@@ -6,13 +6,22 @@
  * field `m.app` has the SQL `patina_1."app"`.
  */
 import { foldName, quoteName } from "@patina/database/threads";
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 import type { Alias, Call, Join, Source } from "../syntax/tree.js";
-import { isTime, itemOf, type SqlType } from "../values/sql-types.js";
+import { isTime, arrayItemTypeOf, type SqlType } from "../values/sql-types.js";
 import { type From, joinSources } from "./joins.js";
-import { type Column, compile, deeper, type Field, newName, type Scope, type Table, tableFrom } from "./scope.js";
-import { coerce, withDefaultType, type Typed, typeOf } from "./typed.js";
-import { fenced } from "./volatile.js";
+import {
+  type Column,
+  compile,
+  withinComplexityLimits,
+  type Field,
+  newTableAlias,
+  type Scope,
+  type Table,
+  finalizeRelation,
+} from "./scope.js";
+import { coerce, withDefaultType, type TypedSql, typeOf } from "./typed.js";
+import { preventInliningIfRandom } from "./volatile.js";
 
 /** Compiles the comma-separated sources of a FROM clause. */
 export function compileFrom(sources: readonly Source[], scope: Scope): From {
@@ -31,11 +40,11 @@ export function compileFrom(sources: readonly Source[], scope: Scope): From {
 
 /** Compiles one source. `scope` has the columns of the sources to its left. Only a table function may use them. */
 function compileSource(source: Source, scope: Scope): From {
-  return deeper(scope, () => {
+  return withinComplexityLimits(scope, () => {
     if (source.kind === "join") return compileJoin(source, scope);
     if (source.kind === "function") return compileTableFunction(source.call, source.alias, scope);
     if (source.kind === "query") {
-      const { sql, columns } = tableFrom(scope.context.query(source.query, { ...scope, fields: [] }));
+      const { sql, columns } = finalizeRelation(scope.context.query(source.query, { ...scope, fields: [] }));
       return aliased({ sql: `(${sql})`, columns }, source.alias, scope, "compiled");
     }
     return compileNamedTable(source.schema ?? "", source.name, source.alias, scope);
@@ -53,7 +62,7 @@ function compileNamedTable(schema: string, name: string, alias: Alias, scope: Sc
   if (table !== undefined) return aliased(table, alias, scope, "stored");
   const fullName = schema === "" ? name : `${schema}.${name}`;
   const cause = `relation "${fullName}" does not exist`;
-  throw refusal("42P01", cause, "The tables are listed in information_schema.tables.");
+  throw sqlStateError("42P01", cause, "The tables are listed in information_schema.tables.");
 }
 
 /**
@@ -62,9 +71,9 @@ function compileNamedTable(schema: string, name: string, alias: Alias, scope: Sc
  * - "compiled": a subquery or WITH query. Its columns are called c0, c1 and so on, and are already converted.
  */
 function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "stored" | "compiled"): From {
-  const table = newName(scope);
+  const table = newTableAlias(scope);
   const isStored = kind === "stored";
-  const read = ({ name, ...column }: Column, i: number): Typed => {
+  const read = ({ name, ...column }: Column, i: number): TypedSql => {
     const sqliteName = isStored ? quoteName(name) : `c${i}`;
     return columnValue(column, `${table}.${sqliteName}`, isStored);
   };
@@ -80,7 +89,7 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "sto
  * Returns the expression that reads a column, with its type. Text that is marked `loose` may be mixed with numbers, as
  * in `port > 80`, which SQLite allows and PostgreSQL does not.
  */
-function columnValue(column: Omit<Column, "name">, rawSql: string, isStored: boolean): Typed {
+function columnValue(column: Omit<Column, "name">, rawSql: string, isStored: boolean): TypedSql {
   const { needsCast = false, ...typeInfo } = column;
   if (isStored && isTime(typeInfo.type)) {
     // Times are stored in many formats, whose text does not sort chronologically. The field `sql` therefore reads the
@@ -112,7 +121,7 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
 
   // Arrays are represented as JSON, so `unnest` of a single array becomes `json_each`.
   const [first, second] = args;
-  const arrayItemType = first === undefined ? undefined : itemOf(typeOf(first));
+  const arrayItemType = first === undefined ? undefined : arrayItemTypeOf(typeOf(first));
   if (call.name === "unnest" && arrayItemType !== undefined && second === undefined)
     return oneColumnTable(`json_each(${first?.sql})`, arrayItemType);
 
@@ -123,10 +132,10 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
     return aliased({ ...table, sql: `${table.sql}(${argumentsSql})` }, alias, scope, "stored");
   }
 
-  // Any other function is a scalar one, and becomes a table with a single row. `fenced` keeps SQLite from evaluating
+  // Any other function is a scalar one, and becomes a table with a single row. `preventInliningIfRandom` keeps SQLite from evaluating
   // a function such as `random()` again wherever the column is used.
   const { sql, type } = withDefaultType(compile(call, scope));
-  return oneColumnTable(`(${fenced(`SELECT ${sql} AS value`)})`, type);
+  return oneColumnTable(`(${preventInliningIfRandom(`SELECT ${sql} AS value`)})`, type);
 }
 
 function compileJoin(join: Join, scope: Scope): From {

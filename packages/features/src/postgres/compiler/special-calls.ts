@@ -2,19 +2,19 @@
  * Compiles the PostgreSQL functions that need more than a fixed signature to be translated into SQLite's SQL. For
  * example, `coalesce` returns the common type of its arguments, and `now()` becomes one literal for the whole query.
  *
- * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. `oneOf` converts several of them to
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. `combineInCommonType` converts several of them to
  * their common type, and passes their SQL to a callback that writes the call.
  */
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 import type { Call } from "../syntax/tree.js";
 import { isNumber } from "../values/sql-types.js";
 import { castTo } from "./casts.js";
-import { commonShape, oneOf } from "./common-type.js";
+import { commonShape, combineInCommonType } from "./common-type.js";
 import { compileOperator } from "./operators.js";
 import type { Scope } from "./scope.js";
 import type { CompiledCall } from "./signature-calls.js";
-import { coerce, condition, withDefaultType, sqlOf, type Typed } from "./typed.js";
-import { requireStable } from "./volatile.js";
+import { coerce, condition, withDefaultType, sqlLiteralOf, type TypedSql } from "./typed.js";
+import { rejectIfRandom } from "./volatile.js";
 
 /** The offset of `lag` appears twice in the generated SQL, so without a limit each level of nesting would double it. */
 const OFFSET_CHARS_MAX = 10_000;
@@ -22,17 +22,19 @@ const OFFSET_CHARS_MAX = 10_000;
 /** Compiles the functions whose types a fixed signature cannot express. Returns undefined for all others. */
 export function compileSpecialCall(
   { name }: Call,
-  args: readonly Typed[],
+  args: readonly TypedSql[],
   { context }: Scope,
 ): CompiledCall | undefined {
   const [first, second, third] = args;
   if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name) && first === undefined)
-    return { sql: sqlOf(context.now), type: "timestamptz" };
-  if (name === "current_date") return { sql: sqlOf(context.now.slice(0, 10)), type: "date" };
+    return { sql: sqlLiteralOf(context.now), type: "timestamptz" };
+  if (name === "current_date") return { sql: sqlLiteralOf(context.now.slice(0, 10)), type: "date" };
   if (first === undefined) return undefined;
   // The extra NULL is there because SQLite's `coalesce` needs at least two arguments.
-  if (name === "coalesce" || name === "ifnull") return oneOf(args, (sqls) => `coalesce(${sqls.join()}, NULL)`);
-  if (name === "greatest" || name === "least") return oneOf(args, (sqls) => `patina_${name}(${sqls.join()})`);
+  if (name === "coalesce" || name === "ifnull")
+    return combineInCommonType(args, (sqls) => `coalesce(${sqls.join()}, NULL)`);
+  if (name === "greatest" || name === "least")
+    return combineInCommonType(args, (sqls) => `patina_${name}(${sqls.join()})`);
   if (name === "concat") return { sql: `concat(${args.map(outputTextSql).join()})`, type: "text" };
   if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(outputTextSql).join()})`, type: "text" };
   if (name === "format") return compileFormat(first, args.slice(1));
@@ -41,18 +43,18 @@ export function compileSpecialCall(
   if (name === "date" && !hasSqliteArguments) return castTo(first, "date");
   if (second === undefined) return undefined;
   // With several arguments, `min` and `max` are SQLite's scalar functions rather than aggregates.
-  if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
+  if (/^(nullif|min|max)$/.test(name)) return combineInCommonType(args, (sqls) => `${name}(${sqls.join()})`);
   if (name === "mod" && third === undefined) return compileOperator("%", first, second);
   if ((name === "if" || name === "iif") && args.length <= 3) {
     // A string literal counts as text here, instead of taking the type of the other result.
     const results = args.slice(1).map((value) => (typeof value.literal === "string" ? withDefaultType(value) : value));
-    return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
+    return combineInCommonType(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
   }
   const isLagOrLead = name === "lag" || name === "lead";
   return isLagOrLead && args.length <= 3 ? compileLagOrLead(name, first, second, third) : undefined;
 }
 
-function compileFormat(format: Typed, values: readonly Typed[]): Typed {
+function compileFormat(format: TypedSql, values: readonly TypedSql[]): TypedSql {
   const unsupportedFormat = (): Error => unsupported("this format", "Give a literal with only %s, or use printf.");
   const text = format.literal;
   if (typeof text !== "string") throw unsupportedFormat(); // Only a literal can be checked.
@@ -65,7 +67,7 @@ function compileFormat(format: Typed, values: readonly Typed[]): Typed {
   if (!hasOnlyStringSpecifiers) throw unsupportedFormat();
   const placeholderCount = withoutEscapedPercents.split("%s").length - 1;
   if (placeholderCount > values.length)
-    throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");
+    throw sqlStateError("22023", "too few arguments for format()", "Give a value for each %s.");
   // SQLite's `printf` returns NULL instead of an empty string.
   return { sql: `coalesce(printf(${[format, ...values].map(outputTextSql).join()}), '')`, type: "text" };
 }
@@ -77,7 +79,12 @@ function compileFormat(format: Typed, values: readonly Typed[]): Typed {
  * The call still lacks its OVER clause, so it is returned in two pieces: SQL with a placeholder, such as `lead(#)`, and
  * the arguments (`aggregated`). The caller puts them together.
  */
-function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Typed | undefined): CompiledCall {
+function compileLagOrLead(
+  name: string,
+  value: TypedSql,
+  count: TypedSql,
+  fallback: TypedSql | undefined,
+): CompiledCall {
   const offset = coerce(count, "int8").sql;
   const isUnsignedLiteral = /^\d+$/.test(offset);
   const turnsIntoLead = name === "lag" && !isUnsignedLiteral;
@@ -95,15 +102,15 @@ function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Ty
 
 /**
  * `lag(x, NULL, 0)` is NULL in PostgreSQL, whereas SQLite returns the fallback 0. So the fallback tests the offset.
- * That evaluates the offset a second time, which is why `requireStable` rejects an offset that calls `random()`.
+ * That evaluates the offset a second time, which is why `rejectIfRandom` rejects an offset that calls `random()`.
  */
 function nullIfOffsetIsNull(offset: string, fallback: string): string {
   if (offset.length > OFFSET_CHARS_MAX) throw unsupported("an offset this long", "Compute it in a subquery in FROM.");
-  return `iif(${requireStable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
+  return `iif(${rejectIfRandom(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
 }
 
 /** Converts a value to text as `concat` and `format` do, which write booleans as `t` and `f`. */
-function outputTextSql(value: Typed): string {
+function outputTextSql(value: TypedSql): string {
   const { sql } = castTo(value, "text");
   return value.type === "bool" ? `substr(${sql}, 1, 1)` : sql;
 }

@@ -10,7 +10,7 @@ import type { SqlType } from "../values/sql-types.js";
 import { assertReturnable } from "./casts.js";
 import { compileExpression } from "./expressions.js";
 import { compileQuery } from "./queries.js";
-import { type Column, type Context, type Scope, type Table, tableFrom } from "./scope.js";
+import { type Column, type Context, type Scope, type Table, finalizeRelation } from "./scope.js";
 
 export interface Compiled extends Table {
   /** The types of the parameters, which are called :p1, :p2 and so on in the generated SQL. */
@@ -52,6 +52,6 @@ function compileWhole(query: Query, inputs: Omit<Context, "expression" | "query"
   };
   // No enclosing query, input columns, WITH queries or select aliases are visible yet.
   const emptyScope: Scope = { context, outer: undefined, fields: [], named: new Map(), items: [] };
-  // `tableFrom` settles the columns' types, and writes the final SQL.
-  return tableFrom(compileQuery(query, emptyScope));
+  // `finalizeRelation` settles the columns' types, and writes the final SQL.
+  return finalizeRelation(compileQuery(query, emptyScope));
 }

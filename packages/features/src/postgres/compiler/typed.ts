@@ -1,16 +1,16 @@
 /**
- * Defines `Typed`, the value that the PostgreSQL-to-SQLite compiler passes around: a fragment of SQLite's SQL together
+ * Defines `TypedSql`, the value that the PostgreSQL-to-SQLite compiler passes around: a fragment of SQLite's SQL together
  * with its PostgreSQL type. This file also has the rules for implicit conversions.
  *
  * The type `unknown` belongs to a literal or parameter that takes its type from its context, and `any`
  * to a value whose type is known only at run time.
  */
 import type { SqlValue } from "@patina/base";
-import { refusal } from "../refusals.js";
-import { isNumber, isTime, itemOf, type Shape, type SqlType } from "../values/sql-types.js";
+import { sqlStateError } from "../refusals.js";
+import { isNumber, isTime, arrayItemTypeOf, type Shape, type SqlType } from "../values/sql-types.js";
 import { fromText } from "../values/text-forms.js";
 
-export interface Typed extends Shape {
+export interface TypedSql extends Shape {
   /** The SQL, which can be used as an operand without further parentheses. */
   readonly sql: string;
   /** The text of a string literal, or null for the literal NULL. */
@@ -49,19 +49,19 @@ const WIDENING: readonly (readonly SqlType[])[] = [
 ];
 
 /** Writes a value as a SQLite literal. */
-export function sqlOf(value: SqlValue): string {
+export function sqlLiteralOf(value: SqlValue): string {
   if (typeof value === "string") return `'${value.replaceAll("'", "''")}'`;
   if (value instanceof Uint8Array) return `x'${Buffer.from(value).toString("hex")}'`;
   const text = String(value).replace("Infinity", "9e999");
   return text.startsWith("-") ? `(${text})` : text;
 }
 
-export function bool(sql: string): Typed {
+export function bool(sql: string): TypedSql {
   return { sql: `(${sql})`, type: "bool" };
 }
 
 /** Returns a value's current type. A parameter may have been given its type since this use of it was compiled. */
-export function typeOf(value: Shape & Pick<Typed, "parameter">): SqlType {
+export function typeOf(value: Shape & Pick<TypedSql, "parameter">): SqlType {
   return value.parameter?.type ?? value.type;
 }
 
@@ -70,22 +70,23 @@ export function scaleOf(value: Shape): number | undefined {
 }
 
 /** Whether `from` converts implicitly to `to`. */
-export function widens(from: SqlType, to: SqlType): boolean {
+export function convertsImplicitly(from: SqlType, to: SqlType): boolean {
   if (from === to || from === "unknown" || from === "any" || to === "any") return true;
-  // `itemOf` gives an array's item type. Only arrays of numbers widen.
-  const [fromItem, toItem] = [itemOf(from), itemOf(to)];
-  if (fromItem !== undefined && toItem !== undefined) return isNumber(fromItem) && widens(fromItem, toItem);
+  // `arrayItemTypeOf` gives an array's item type. Only arrays of numbers widen.
+  const [fromItem, toItem] = [arrayItemTypeOf(from), arrayItemTypeOf(to)];
+  if (fromItem !== undefined && toItem !== undefined) return isNumber(fromItem) && convertsImplicitly(fromItem, toItem);
   return WIDENING.some((chain) => chain.includes(from) && chain.indexOf(from) < chain.indexOf(to));
 }
 
 /** Converts a value implicitly, or throws. */
-export function coerce(value: Typed, type: SqlType): Typed {
+export function coerce(value: TypedSql, type: SqlType): TypedSql {
   const { sql, literal, parameter } = value;
   // An untyped parameter takes the requested type, and keeps that type for the whole statement.
   if (parameter?.type === "unknown") parameter.type = type;
   const from = typeOf(value);
   // A quoted literal is converted at compile time, so that '5' becomes 5. NULL stays as it is.
-  if (from === "unknown") return { sql: typeof literal === "string" ? sqlOf(fromText(literal, type)) : sql, type };
+  if (from === "unknown")
+    return { sql: typeof literal === "string" ? sqlLiteralOf(fromText(literal, type)) : sql, type };
   if (from === type) return { ...value, type };
 
   // The next three conversions happen at run time. Text converts to a time because SQLite often stores times as text.
@@ -96,12 +97,16 @@ export function coerce(value: Typed, type: SqlType): Typed {
   if (type === "any" && value.loose === "member") return { sql: value.native ?? `patina_scalar(${sql})`, type };
 
   // Any other widening, as from an integer to a float, only relabels the value.
-  if (widens(from, type)) return { sql, type, scale: scaleOf(value) };
-  throw refusal("42804", `a value of type ${from} is used where ${type} is needed`, `Cast it, as in value::${type}.`);
+  if (convertsImplicitly(from, type)) return { sql, type, scale: scaleOf(value) };
+  throw sqlStateError(
+    "42804",
+    `a value of type ${from} is used where ${type} is needed`,
+    `Cast it, as in value::${type}.`,
+  );
 }
 
 /** Gives the type `text` to a value whose type is still unknown. */
-export function withDefaultType(value: Typed): Typed {
+export function withDefaultType(value: TypedSql): TypedSql {
   const type = typeOf(value);
   return coerce(value, type === "unknown" ? "text" : type);
 }
@@ -111,7 +116,7 @@ export function jsonAsText<Value extends Shape>(value: Value): Value {
 }
 
 /** Returns the SQL for using a value as a condition. As in SQLite, numbers and `loose` text are accepted too. */
-export function condition(value: Typed): string {
+export function condition(value: TypedSql): string {
   const type = typeOf(value);
   if (type === "text" && value.loose !== undefined) return `patina_number(${coerce(value, "any").sql})`;
   return isNumber(type) || type === "any" ? value.sql : coerce(value, "bool").sql;

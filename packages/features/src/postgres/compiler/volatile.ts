@@ -6,7 +6,7 @@
 import { unsupported } from "../refusals.js";
 import type { Scope } from "./scope.js";
 
-export function isVolatile(sql: string): boolean {
+export function callsRandom(sql: string): boolean {
   // Quoted strings and names are removed first, so that their contents are not mistaken for a call.
   return sql.includes("random") && /\brandom(blob)?\(/.test(sql.replace(/'[^']*'|"[^"]*"/g, ""));
 }
@@ -15,16 +15,16 @@ export function isVolatile(sql: string): boolean {
  * Returns `sql`, but rejects it if it is volatile. Use this where only one of the two databases evaluates it twice.
  * `place` goes into the error message, and is a phrase such as "in GROUP BY".
  */
-export function requireStable(sql: string, place: string): string {
-  if (!isVolatile(sql)) return sql;
+export function rejectIfRandom(sql: string, place: string): string {
+  if (!callsRandom(sql)) return sql;
   throw unsupported(`a random value ${place}`, "Compute it in a subquery in FROM, and use its column.");
 }
 
 /**
  * Adds an OFFSET to a volatile subquery. Without one, SQLite copies a column's expression to every place that uses it.
  */
-export function fenced(query: string): string {
-  return isVolatile(query) ? `${query} LIMIT -1 OFFSET 0` : query;
+export function preventInliningIfRandom(query: string): string {
+  return callsRandom(query) ? `${query} LIMIT -1 OFFSET 0` : query;
 }
 
 /**
@@ -32,7 +32,7 @@ export function fenced(query: string): string {
  * may evaluate it once for an index search, or in the outer loop of a join. This wraps it in a CASE whose ELSE never
  * runs, but mentions every input column (`fields`). For a time column, `stored` is the column without its conversion.
  */
-export function forEachRow(sql: string, { fields, isFilter }: Scope): string {
+export function forcePerRowInFilter(sql: string, { fields, isFilter }: Scope): string {
   if (isFilter !== true) return sql;
   return `CASE WHEN 1 THEN ${sql} ELSE 0 IN (${fields.map(({ value }) => value.stored ?? value.sql).join()}) END`;
 }

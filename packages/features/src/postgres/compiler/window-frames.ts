@@ -6,7 +6,7 @@
  */
 import type { Call } from "../syntax/tree.js";
 import { isSameName, type Scope } from "./scope.js";
-import { type Typed, typeOf } from "./typed.js";
+import { type TypedSql, typeOf } from "./typed.js";
 
 /** The aggregates from which SQLite cannot always remove a row accurately. */
 const CANNOT_UNDO = /^(sum|avg|total|median|percentile\w*|string_agg|group_concat|array_agg|jsonb?_group_\w+)$/;
@@ -14,7 +14,7 @@ const CANNOT_UNDO = /^(sum|avg|total|median|percentile\w*|string_agg|group_conca
 const MOVING_START = /^ \w+ (?!(between )?unbounded)/;
 
 /** Returns the call's OVER clause, with EXCLUDE NO OTHERS added if that is needed. */
-export function accurateOverClause({ name, over }: Call, args: readonly Typed[], scope: Scope): Call["over"] {
+export function accurateOverClause({ name, over }: Call, args: readonly TypedSql[], scope: Scope): Call["over"] {
   if (!CANNOT_UNDO.test(name)) return over;
   const addsWithoutRounding =
     (name === "sum" || name === "avg") && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));

@@ -4,17 +4,17 @@
  * and the column types, so that the rest of the statement can read it like a table.
  */
 import { foldName } from "@patina/database/threads";
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import type { Alias, Query, Source } from "../syntax/tree.js";
-import { type Column, isSameName, newName, type Scope, type Table, tableFrom } from "./scope.js";
-import { isVolatile } from "./volatile.js";
+import { type Column, isSameName, newTableAlias, type Scope, type Table, finalizeRelation } from "./scope.js";
+import { callsRandom } from "./volatile.js";
 
 export function compileWithQuery(
   { alias, query }: Query["named"][number],
   enclosingQuery: Query,
   scope: Scope & { readonly named: Map<string, Table> },
 ): string {
-  const sqlName = newName(scope);
+  const sqlName = newTableAlias(scope);
   const addToScope = (columns: readonly Column[]): void => {
     scope.named.set(foldName(alias.name), { sql: sqlName, columns: renamed(columns, alias) });
   };
@@ -27,19 +27,19 @@ export function compileWithQuery(
   const table = compileAsTable(query, scope);
   if (anchor?.some(({ type }, i) => type !== table.columns[i]?.type) === true) {
     const cause = `the parts of recursive query "${alias.name}" differ in their types`;
-    throw refusal("42804", cause, "Cast the first part.");
+    throw sqlStateError("42804", cause, "Cast the first part.");
   }
   addToScope(table.columns);
 
   // Materialise a WITH query that has random values, or a subquery would recompute it for each row. The exception
   // is a recursive query under a LIMIT, because that LIMIT may be the only thing that ends it.
   const mayEndByLimit = anchor !== undefined && enclosingQuery.limit !== undefined;
-  const isMaterialised = isVolatile(table.sql) && !mayEndByLimit;
+  const isMaterialised = callsRandom(table.sql) && !mayEndByLimit;
   return `${sqlName} AS ${isMaterialised ? "MATERIALIZED " : ""}(${table.sql})`;
 }
 
 function compileAsTable(query: Query, scope: Scope): Table {
-  return tableFrom(scope.context.query(query, scope));
+  return finalizeRelation(scope.context.query(query, scope));
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   type Decimal,
   decimalOf,
   floatResult,
-  nearest,
+  nearestSqliteNumber,
   applyToDecimals,
   quotientOf,
   withoutNoise,
@@ -32,7 +32,7 @@ const DECIMALS: Summing<Decimal> = {
   zero: decimalOf(0),
   add: (sum, value) => applyToDecimals("+", sum, decimalOf(value)),
   results: {
-    sum: (sum) => withoutNoise(nearest(sum)),
+    sum: (sum) => withoutNoise(nearestSqliteNumber(sum)),
     avg: (sum, count) => quotientOf(sum, decimalOf(count)),
   },
 };

@@ -7,7 +7,7 @@
 import type { SqlValue } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
 import { COLUMN_TYPES } from "../column-types.js";
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import { SETTINGS } from "../settings.js";
 import { tokensOf } from "../syntax/tokens.js";
 import { roundDecimal } from "../values/numbers.js";
@@ -36,7 +36,7 @@ function parseQualifiedName(text: string): string {
     i % 2 === 0 ? (kind === "word" || kind === "quoted") && value !== "" : kind === "symbol" && value === ".",
   );
   if (fits && tokens.length % 2 === 1) return arrayOf(tokens.filter((_, i) => i % 2 === 0).map(({ value }) => value));
-  throw refusal("22023", `string is not a valid identifier: "${text}"`, "Put the name in double quotes.");
+  throw sqlStateError("22023", `string is not a valid identifier: "${text}"`, "Put the name in double quotes.");
 }
 
 /** Uses the smallest unit in which the size is below 10,240: 10,000 stays in bytes, and 20,480 is `20 kB`. */

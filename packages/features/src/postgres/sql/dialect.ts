@@ -9,10 +9,10 @@
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { assertReadStatement, quoteName } from "@patina/database/threads";
-import { announcedFor } from "../column-types.js";
+import { wireTypeOf } from "../column-types.js";
 import type { Column } from "../compiler/scope.js";
 import { compileStatement } from "../compiler/statement.js";
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 import { unpacked } from "../request.js";
 import { type Token, tokensOf } from "../syntax/tokens.js";
 import { parameterOf } from "../values/parameters.js";
@@ -39,7 +39,7 @@ export class PostgresDialect {
     addAggregates(db);
     // The catalogs call `patina_type` to get the type id of the column at a given position in a table.
     db.function("patina_type", { safeIntegers: true }, (table: string, place: bigint) => {
-      return BigInt(announcedFor(schema.cached(table)?.columns[Number(place)]?.type ?? "any").oid);
+      return BigInt(wireTypeOf(schema.cached(table)?.columns[Number(place)]?.type ?? "any").oid);
     });
     db.exec(CATALOG);
   }
@@ -76,7 +76,7 @@ export class PostgresDialect {
     const resolvedOids = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
     const heading = {
       columns: columns.map(({ name }) => name),
-      types: columns.map(({ type }) => announcedFor(type).name),
+      types: columns.map(({ type }) => wireTypeOf(type).name),
     };
     // Without values, the client only wants the statement described. Each row then holds one parameter's type id.
     if (values === undefined) return { ...heading, rows: resolvedOids.map((oid) => [String(oid)]).values() };
@@ -147,6 +147,6 @@ function formatRows(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Ite
 function cellText(value: SqlValue, column: Column): string | null {
   const text = value === null ? null : toText(value, column);
   if (text !== undefined) return text;
-  const cause = `column ${column.name} has a value that is not a valid ${announcedFor(column.type).sqlName}`;
-  throw refusal("42804", cause, "Cast the column to text, or correct the row.");
+  const cause = `column ${column.name} has a value that is not a valid ${wireTypeOf(column.type).sqlName}`;
+  throw sqlStateError("42804", cause, "Cast the column to text, or correct the row.");
 }

@@ -5,7 +5,7 @@
  */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import { CATALOG_FUNCTIONS } from "./catalog-functions.js";
 import { NUMBER_FUNCTIONS, toFiniteNumber } from "./number-functions.js";
 import { TEXT_FUNCTIONS } from "./text-functions.js";
@@ -41,7 +41,7 @@ function register<Argument>(db: Database, functions: Functions<Argument>, rules:
       if (!acceptsNull && values.includes(null)) return null;
       const result = compute(...values.map(convertArgument));
       if (needsFiniteResult && typeof result === "number" && !Number.isFinite(result)) {
-        throw refusal("22003", `${name} has no result for ${values.join(" and ")}`, "Leave such values out.");
+        throw sqlStateError("22003", `${name} has no result for ${values.join(" and ")}`, "Leave such values out.");
       }
       return typeof result === "boolean" ? BigInt(result) : result;
     });

@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import type { SqlValue } from "@patina/base";
 import { LRUCache } from "lru-cache";
-import { refusal } from "../refusals.js";
+import { sqlStateError } from "../refusals.js";
 import { lengthOfArray } from "../values/json.js";
 import { likePatternOf, regExpOf } from "../values/patterns.js";
 
@@ -50,7 +50,7 @@ export const TEXT_FUNCTIONS: Readonly<Record<string, (...args: string[]) => SqlV
   rpad: (text, length, fill) => padded(text, length, fill).toReversed().join(""),
   // A positive place counts from 1, and a negative one from the end.
   split_part: (text, separator, place) => {
-    if (place === "0") throw refusal("22023", "field position must not be zero", "Count the parts from 1.");
+    if (place === "0") throw sqlStateError("22023", "field position must not be zero", "Count the parts from 1.");
     return split(text, separator).at(place.startsWith("-") ? Number(place) : Number(place) - 1) ?? "";
   },
 };
@@ -59,13 +59,13 @@ function characterOf(code: number): string {
   const isInRange = code > 0 && code <= 0x10_ffff;
   const isSurrogate = code >= 0xd8_00 && code <= 0xdf_ff;
   if (isInRange && !isSurrogate) return String.fromCodePoint(code);
-  throw refusal(code < 0 ? "22023" : "54000", `there is no character ${code}`, "Give a code point other than 0.");
+  throw sqlStateError(code < 0 ? "22023" : "54000", `there is no character ${code}`, "Give a code point other than 0.");
 }
 
 function normaliseUuid(text: string): string {
   const digits = text.replace(/^\{(.*)\}$/, "$1").toLowerCase();
   if (!/^[\da-f]{4}(-?[\da-f]{4}){7}$/.test(digits))
-    throw refusal(
+    throw sqlStateError(
       "22P02",
       `invalid input syntax for type uuid: "${text}"`,
       "Correct the value, or leave out the cast.",
@@ -100,7 +100,7 @@ function upper(text: string): string {
 
 /** Converts SQL's start position, which counts from 1, and a length into the bounds for `slice`. */
 export function sliceBounds(start: number, length: number): [from: number, to: number] {
-  if (length < 0) throw refusal("22011", "negative substring length not allowed", "Use left or right.");
+  if (length < 0) throw sqlStateError("22011", "negative substring length not allowed", "Use left or right.");
   return [Math.max(start - 1, 0), Math.max(start - 1 + length, 0)];
 }
 
@@ -112,7 +112,11 @@ function substr(text: string, start: string, length = "Infinity"): string {
 
 function repeated(text: string, count: number): string {
   if (text.length * count <= REPEATED_CHARS_MAX) return text.repeat(Math.max(count, 0));
-  throw refusal("54000", `a repeated text has at most ${REPEATED_CHARS_MAX} characters`, "Ask for a shorter one.");
+  throw sqlStateError(
+    "54000",
+    `a repeated text has at most ${REPEATED_CHARS_MAX} characters`,
+    "Ask for a shorter one.",
+  );
 }
 
 /** For `lpad` and `rpad`. Padding `7` to length 3 with `0` gives `00` and `7`. A longer text is truncated. */

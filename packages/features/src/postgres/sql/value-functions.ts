@@ -6,8 +6,8 @@
  * For example, `a + b` on integers becomes `patina_integer('+', a, b)`, which fails on overflow as PostgreSQL does.
  */
 import type { SqlValue } from "@patina/base";
-import { refusal, unsupported } from "../refusals.js";
-import { decimalResult, divisor, floatResult, integerResult } from "../values/arithmetic.js";
+import { sqlStateError, unsupported } from "../refusals.js";
+import { decimalResult, checkedDivisor, floatResult, integerResult } from "../values/arithmetic.js";
 import { fieldOf } from "../values/calendar.js";
 import { memberOf, memberText, memberValue, scalarIn } from "../values/json.js";
 import { roundDecimal } from "../values/numbers.js";
@@ -30,9 +30,9 @@ export const VALUE_FUNCTIONS: Readonly<Record<string, (...args: Value[]) => SqlV
   numeric: (value, size, scale) => {
     const result = rounded(value, scale, Math.round);
     if (Math.abs(Number(result)) < 10 ** (Number(size) - Number(scale))) return result;
-    throw refusal("22003", "numeric field overflow", "Give the type more digits.");
+    throw sqlStateError("22003", "numeric field overflow", "Give the type more digits.");
   },
-  divisor,
+  divisor: checkedDivisor,
   // Checks the right operand of `<<` or `>>`.
   bits: (count) => {
     if (Number(count) >= 0 && Number(count) < 64) return count;
@@ -41,7 +41,11 @@ export const VALUE_FUNCTIONS: Readonly<Record<string, (...args: Value[]) => SqlV
   // Checks the argument of LIMIT or OFFSET.
   rows: (count, clause) => {
     if (Number(count) >= 0) return count;
-    throw refusal(clause === "LIMIT" ? "2201W" : "2201X", `${String(clause)} must not be negative`, "Leave it out.");
+    throw sqlStateError(
+      clause === "LIMIT" ? "2201W" : "2201X",
+      `${String(clause)} must not be negative`,
+      "Leave it out.",
+    );
   },
   // JSON access: `->`, PostgreSQL's `->>` (always text), and SQLite's `->>` (keeps numbers).
   member: (json, key) => memberOf(String(json), jsonKey(key)),
@@ -80,7 +84,7 @@ export const NULL_AWARE_FUNCTIONS: Readonly<Record<string, (...args: SqlValue[])
   // Returns the value of a scalar subquery that produced `count` rows.
   single: (count, value) => {
     if (Number(count) <= 1) return value;
-    throw refusal("21000", "more than one row returned by a subquery used as an expression", "Add LIMIT 1.");
+    throw sqlStateError("21000", "more than one row returned by a subquery used as an expression", "Add LIMIT 1.");
   },
 };
 

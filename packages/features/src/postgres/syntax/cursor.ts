@@ -3,7 +3,7 @@
  * and consume tokens, and limits a statement's size and nesting. When parsing fails, it distinguishes real syntax
  * errors from valid PostgreSQL syntax that Patina does not support.
  */
-import { refusal, tooComplex, unsupported } from "../refusals.js";
+import { sqlStateError, tooComplex, unsupported } from "../refusals.js";
 import { type Token, tokensOf } from "./tokens.js";
 
 /** The greatest depth of a statement's tree. Each operator in a chain such as `a + b + c` adds one level. */
@@ -60,7 +60,7 @@ export class Cursor {
   }
 
   /** Returns the token's text if it is an unquoted word or a symbol, and otherwise an empty string. */
-  word(ahead = 0): string {
+  peekWord(ahead = 0): string {
     const token = this.peek(ahead);
     return token?.kind === "word" || token?.kind === "symbol" ? token.value : "";
   }
@@ -73,18 +73,18 @@ export class Cursor {
   }
 
   /** Consumes this sequence of keywords or symbols if it comes next, and says whether it did. */
-  take(...words: readonly string[]): boolean {
-    const isMatch = words.every((word, i) => this.word(i) === word);
+  takeIf(...words: readonly string[]): boolean {
+    const isMatch = words.every((word, i) => this.peekWord(i) === word);
     if (isMatch) this.#at += words.length;
     return isMatch;
   }
 
   takeOne<Word extends string>(...words: readonly Word[]): Word | undefined {
-    return words.find((word) => this.take(word));
+    return words.find((word) => this.takeIf(word));
   }
 
   expect(...words: readonly string[]): void {
-    for (const word of words) if (!this.take(word)) throw this.unexpected();
+    for (const word of words) if (!this.takeIf(word)) throw this.unexpected();
   }
 
   isAtName(): boolean {
@@ -93,23 +93,23 @@ export class Cursor {
   }
 
   isAtQuery(ahead = 0): boolean {
-    return ["select", "values", "with"].includes(this.word(ahead));
+    return ["select", "values", "with"].includes(this.peekWord(ahead));
   }
 
   /** Consumes a name. Reserved words are accepted too, as they are after AS or a dot. */
-  name(): string {
+  readName(): string {
     if (!["word", "quoted", "string"].includes(this.peek()?.kind ?? "")) throw this.unexpected();
     return this.next().value;
   }
 
   list<T>(read: () => T): T[] {
     const items = [read()];
-    while (this.take(",")) items.push(read());
+    while (this.takeIf(",")) items.push(read());
     return items;
   }
 
   /** Calls `read`, and then consumes the closing token, which must follow. */
-  until<T>(close: string, read: () => T): T {
+  readThenExpect<T>(close: string, read: () => T): T {
     const inner = read();
     this.expect(close);
     return inner;
@@ -117,10 +117,10 @@ export class Cursor {
 
   inParentheses<T>(read: () => T): T {
     this.expect("(");
-    return this.until(")", read);
+    return this.readThenExpect(")", read);
   }
 
-  deeper<T>(read: () => T): T {
+  withinDepthLimit<T>(read: () => T): T {
     if (++this.#depth > DEPTH_MAX) throw tooComplex(`has more than ${DEPTH_MAX} levels`);
     const inner = read();
     this.#depth--;
@@ -133,10 +133,10 @@ export class Cursor {
    */
   unexpected(): Error {
     const token = this.peek();
-    if (UNSUPPORTED_KEYWORDS.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);
+    if (UNSUPPORTED_KEYWORDS.has(this.peekWord())) return unsupported(`${this.peekWord().toUpperCase()} in this place`);
     const around = [-3, -2, -1, 0, 1].map((i) => {
       const { kind } = this.peek(i) ?? {};
-      let text = this.word(i) || "_";
+      let text = this.peekWord(i) || "_";
       if (kind === undefined) text = "";
       if (kind === "string") text = "'";
       return i === 0 ? `‸ ${text}` : text;
@@ -144,6 +144,10 @@ export class Cursor {
     const phrase = UNSUPPORTED_PHRASES.find(([pattern]) => pattern.test(around.join(" ").replace(/ $/, "")));
     if (phrase !== undefined) return unsupported(phrase[1]);
     const place = token === undefined ? "end of input" : `or near "${this.#sql.slice(token.start, token.end)}"`;
-    return refusal("42601", `syntax error at ${place}`, "Use the SQL that ops/guide/integrate/postgres.md lists.");
+    return sqlStateError(
+      "42601",
+      `syntax error at ${place}`,
+      "Use the SQL that ops/guide/integrate/postgres.md lists.",
+    );
   }
 }

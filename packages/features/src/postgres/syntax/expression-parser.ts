@@ -13,5 +13,5 @@ export interface ExpressionParser {
   /** Parses expressions that are separated by commas. */
   list(): Expression[];
   /** If these keywords come next, consumes them and parses the expression after them. */
-  after(...words: readonly string[]): Expression | undefined;
+  readIfIntroducedBy(...words: readonly string[]): Expression | undefined;
 }

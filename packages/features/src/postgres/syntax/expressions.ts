@@ -26,15 +26,15 @@ export class ExpressionReader implements ExpressionParser {
 
   /** Parses an expression, and stops at the first operator whose precedence is below `levelMin`. */
   read(levelMin: number = PRECEDENCE.loosest): Expression {
-    // `deeper` limits the depth of nesting.
-    return this.cursor.deeper(() => {
+    // `withinDepthLimit` limits the depth of nesting.
+    return this.cursor.withinDepthLimit(() => {
       let left = readOperand(this);
       // By PostgreSQL's precedence, `1 + meta ->> 'k'` means `(1 + meta) ->> 'k'`, which is never valid. So if `left`
       // is an operand of arithmetic and a JSON arrow follows, apply the arrow first: `1 + (meta ->> 'k')`.
       while (this.#jsonArrows.bindsEarly(levelMin)) left = this.#operations.read(left, ABOVE_ARITHMETIC);
 
       for (let level = nextOperatorLevel(this.cursor); level >= levelMin; level = nextOperatorLevel(this.cursor)) {
-        const isNegated = this.cursor.take("not"); // Consumes the NOT of an operator such as NOT IN.
+        const isNegated = this.cursor.takeIf("not"); // Consumes the NOT of an operator such as NOT IN.
         left = isNegated ? this.#operations.readNegated(left, level) : this.#operations.read(left, level + 1);
       }
       return left;
@@ -46,7 +46,7 @@ export class ExpressionReader implements ExpressionParser {
   }
 
   /** If these keywords come next, consumes them and parses the expression after them. */
-  after(...words: readonly string[]): Expression | undefined {
-    return this.cursor.take(...words) ? this.read() : undefined;
+  readIfIntroducedBy(...words: readonly string[]): Expression | undefined {
+    return this.cursor.takeIf(...words) ? this.read() : undefined;
   }
 }

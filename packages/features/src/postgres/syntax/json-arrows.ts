@@ -29,7 +29,7 @@ export class JsonArrows {
     // In `meta -> 'a' ->> 'b'`, the second arrow applies to `meta -> 'a'`, so the key 'a' must not take it.
     if (this.#isReadingKey) return false;
     const isOperandOfArithmetic = levelMin > PRECEDENCE.additive;
-    return isOperandOfArithmetic && isJsonArrow(this.#parser.cursor.word());
+    return isOperandOfArithmetic && isJsonArrow(this.#parser.cursor.peekWord());
   }
 
   /** The key in `list ->> 1 * 2` is `1 * 2`. In `meta ->> 'k' * 2` it is only 'k', as text cannot be multiplied. */

@@ -3,7 +3,7 @@
  * CAST, anything in parentheses, or a prefix operator with its argument. For example, `-a * f(b)` has the operands `-a`
  * and `f(b)`. `expressions.ts` calls this, and parses the operators between the operands.
  *
- * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
+ * On the token cursor, `peekWord` peeks, `takeIf` consumes the given tokens if they come next, and `readThenExpect(end, read)` calls
  * `read` and then requires the token `end`.
  */
 import { unsupported } from "../refusals.js";
@@ -31,42 +31,42 @@ export function readOperand(parser: ExpressionParser): Expression {
   if (kind === "parameter") return { kind, number: Number(cursor.next().value) };
   const operator = cursor.takeOne("not", "-", "+", "~");
   if (operator !== undefined) return { kind: "prefix", operator, operand: parser.read(LEVEL_AFTER_PREFIX[operator]) };
-  if (cursor.take("(")) return cursor.until(")", () => readParenthesized(parser));
-  if (cursor.take("null")) return { kind: "null" };
+  if (cursor.takeIf("(")) return cursor.readThenExpect(")", () => readParenthesized(parser));
+  if (cursor.takeIf("null")) return { kind: "null" };
   const truth = cursor.takeOne("true", "false");
   if (truth !== undefined) return { kind: "boolean", value: truth === "true" };
-  if (cursor.take("case")) return cursor.until("end", () => readCase(parser));
-  if (cursor.take("exists")) return { kind: "exists", query: cursor.inParentheses(parser.readQuery) };
-  if (cursor.take("array", "[")) {
-    return { kind: "array", items: cursor.take("]") ? [] : cursor.until("]", () => parser.list()) };
+  if (cursor.takeIf("case")) return cursor.readThenExpect("end", () => readCase(parser));
+  if (cursor.takeIf("exists")) return { kind: "exists", query: cursor.inParentheses(parser.readQuery) };
+  if (cursor.takeIf("array", "[")) {
+    return { kind: "array", items: cursor.takeIf("]") ? [] : cursor.readThenExpect("]", () => parser.list()) };
   }
-  if (cursor.take("cast", "(")) {
-    const operand = cursor.until("as", () => parser.read());
-    return { kind: "cast", operand, type: cursor.until(")", () => readTypeName(cursor)) };
+  if (cursor.takeIf("cast", "(")) {
+    const operand = cursor.readThenExpect("as", () => parser.read());
+    return { kind: "cast", operand, type: cursor.readThenExpect(")", () => readTypeName(cursor)) };
   }
   // A type's name starts a literal only in forms such as `date '…'` or `timestamp with time zone '…'`. Otherwise it
   // names a column or a function.
   const hasLiteral =
-    cursor.peek(1)?.kind === "string" || (cursor.word(1).startsWith("with") && cursor.word(2) === "time");
-  return TYPE_OF_LITERAL.test(cursor.word()) && hasLiteral ? readTypedLiteral(parser) : readColumnOrCall(parser);
+    cursor.peek(1)?.kind === "string" || (cursor.peekWord(1).startsWith("with") && cursor.peekWord(2) === "time");
+  return TYPE_OF_LITERAL.test(cursor.peekWord()) && hasLiteral ? readTypedLiteral(parser) : readColumnOrCall(parser);
 }
 
 function readParenthesized(parser: ExpressionParser): Expression {
   const { cursor } = parser;
   if (cursor.isAtQuery()) return { kind: "subquery", query: parser.readQuery() };
   const first = parser.read();
-  return cursor.take(",") ? { kind: "row", items: [first, ...parser.list()] } : first;
+  return cursor.takeIf(",") ? { kind: "row", items: [first, ...parser.list()] } : first;
 }
 
 /** Parses a literal such as `date '2026-03-01'` as a cast of its string. `interval '5' day` becomes '5 day'. */
 function readTypedLiteral(parser: ExpressionParser): Expression {
   const { cursor } = parser;
   const type = readTypeName(cursor);
-  let text = cursor.name(); // `name` also accepts a quoted string.
-  if (type.name === "interval" && UNIT.test(cursor.word())) {
+  let text = cursor.readName(); // `name` also accepts a quoted string.
+  if (type.name === "interval" && UNIT.test(cursor.peekWord())) {
     if (!/^-?\d+$/.test(text))
       throw unsupported("a unit after this interval", "Write it inside: interval '90 minutes'.");
-    text += ` ${cursor.name()}`;
+    text += ` ${cursor.readName()}`;
   }
   return { kind: "cast", operand: { kind: "string", text }, type };
 }
@@ -74,21 +74,21 @@ function readTypedLiteral(parser: ExpressionParser): Expression {
 function readColumnOrCall(parser: ExpressionParser): Expression {
   const { cursor } = parser;
   // These keywords are reserved, but are also the names of functions.
-  const isCall = /^(left|right|like|glob)$/.test(cursor.word()) && cursor.word(1) === "(";
+  const isCall = /^(left|right|like|glob)$/.test(cursor.peekWord()) && cursor.peekWord(1) === "(";
   if (!isCall && !cursor.isAtName()) throw cursor.unexpected();
   // Keep only the last two parts of a qualified name such as `public.machines.id`.
-  let [table, name]: [string | undefined, string] = [undefined, cursor.name()];
-  while (cursor.take(".")) [table, name] = [name, cursor.name()];
-  return cursor.word() === "(" ? readCall(parser, name) : { kind: "column", table, name };
+  let [table, name]: [string | undefined, string] = [undefined, cursor.readName()];
+  while (cursor.takeIf(".")) [table, name] = [name, cursor.readName()];
+  return cursor.peekWord() === "(" ? readCall(parser, name) : { kind: "column", table, name };
 }
 
 function readCase(parser: ExpressionParser): Case {
   const { cursor } = parser;
-  const subject = cursor.word() === "when" ? undefined : parser.read();
+  const subject = cursor.peekWord() === "when" ? undefined : parser.read();
   const branches = [];
   do {
     cursor.expect("when");
-    branches.push({ when: cursor.until("then", () => parser.read()), result: parser.read() });
-  } while (cursor.word() === "when");
-  return { kind: "case", subject, branches, otherwise: parser.after("else") };
+    branches.push({ when: cursor.readThenExpect("then", () => parser.read()), result: parser.read() });
+  } while (cursor.peekWord() === "when");
+  return { kind: "case", subject, branches, otherwise: parser.readIfIntroducedBy("else") };
 }

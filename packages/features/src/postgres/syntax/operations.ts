@@ -2,7 +2,7 @@
  * Parses one SQL operator and its right side, after `expressions.ts` has parsed the operand on its left. LIKE and
  * AT TIME ZONE become function calls, and negated operators such as NOT IN become a NOT around the plain operator.
  *
- * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
+ * On the token cursor, `word` peeks, `takeIf` consumes the given tokens if they come next, and `readThenExpect(end, read)` calls
  * `read` and then requires the token `end`.
  */
 import { unsupported } from "../refusals.js";
@@ -43,10 +43,10 @@ export class OperationReader {
       case "::":
         return { kind: "cast", operand, type: readTypeName(this.#cursor) };
       case "[":
-        return { kind: "subscript", operand, index: this.#cursor.until("]", () => this.#parser.read()) };
+        return { kind: "subscript", operand, index: this.#cursor.readThenExpect("]", () => this.#parser.read()) };
       case "collate":
-        this.#cursor.take("pg_catalog", ".");
-        return { kind: "collate", operand, name: this.#cursor.name() };
+        this.#cursor.takeIf("pg_catalog", ".");
+        return { kind: "collate", operand, name: this.#cursor.readName() };
       case "at":
         this.#cursor.expect("time", "zone");
         return call("timezone", this.#parser.read(rightLevel), operand);
@@ -61,12 +61,12 @@ export class OperationReader {
       case "in":
         return this.#cursor.inParentheses(() => {
           if (this.#cursor.isAtQuery()) return { kind: "in-query", operand, query: this.#parser.readQuery() };
-          return { kind: "in", operand, items: this.#cursor.word() === ")" ? [] : this.#parser.list() };
+          return { kind: "in", operand, items: this.#cursor.peekWord() === ")" ? [] : this.#parser.list() };
         });
       case "operator": {
         // `a OPERATOR(pg_catalog.+) b` is the schema-qualified spelling of `a + b`.
         this.#cursor.expect("(", "pg_catalog", ".");
-        const symbol = this.#cursor.until(")", () => this.#cursor.next().value);
+        const symbol = this.#cursor.readThenExpect(")", () => this.#cursor.next().value);
         return this.#readBinary(symbol, operand, rightLevel);
       }
       default:
@@ -76,30 +76,34 @@ export class OperationReader {
 
   /** Parses what follows `operand NOT`: either NULL, or an operator of NOT's `level`, such as BETWEEN, IN or LIKE. */
   readNegated(operand: Expression, level: number): Expression {
-    if (this.#cursor.take("null")) return not(binary("is", operand, { kind: "null" }));
-    const isNegatable = nextOperatorLevel(this.#cursor) === level && this.#cursor.word() !== "not";
+    if (this.#cursor.takeIf("null")) return not(binary("is", operand, { kind: "null" }));
+    const isNegatable = nextOperatorLevel(this.#cursor) === level && this.#cursor.peekWord() !== "not";
     if (!isNegatable) throw this.#cursor.unexpected();
     return not(this.read(operand, level + 1));
   }
 
   #readBetween(operand: Expression, rightLevel: number): Expression {
-    const modifier = this.#cursor.word();
+    const modifier = this.#cursor.peekWord();
     if (modifier === "symmetric" || modifier === "asymmetric")
       throw unsupported(`BETWEEN ${modifier.toUpperCase()}`, "Put the bounds in order with least and greatest.");
-    const low = this.#cursor.until("and", () => this.#parser.read(rightLevel));
+    const low = this.#cursor.readThenExpect("and", () => this.#parser.read(rightLevel));
     const high = this.#parser.read(rightLevel);
     return { kind: "between", operand, low, high };
   }
 
   #readIs(operand: Expression, rightLevel: number): Expression {
-    const hasNot = this.#cursor.take("not");
-    const hasDistinctFrom = this.#cursor.take("distinct", "from");
+    const hasNot = this.#cursor.takeIf("not");
+    const hasDistinctFrom = this.#cursor.takeIf("distinct", "from");
     // Each of the two negates the test, so IS NOT DISTINCT FROM is a plain IS.
     const isNegated = hasNot !== hasDistinctFrom;
     // Reject the XML and Unicode tests, such as IS DOCUMENT. After DISTINCT FROM, these words are column names.
-    if (!hasDistinctFrom && /^(document|normalized|nfk?[cd])$/.test(this.#cursor.word()))
-      throw unsupported(`IS ${this.#cursor.word().toUpperCase()}`);
-    const test = binary("is", operand, this.#cursor.take("unknown") ? { kind: "null" } : this.#parser.read(rightLevel));
+    if (!hasDistinctFrom && /^(document|normalized|nfk?[cd])$/.test(this.#cursor.peekWord()))
+      throw unsupported(`IS ${this.#cursor.peekWord().toUpperCase()}`);
+    const test = binary(
+      "is",
+      operand,
+      this.#cursor.takeIf("unknown") ? { kind: "null" } : this.#parser.read(rightLevel),
+    );
     return isNegated ? not(test) : test;
   }
 
@@ -111,7 +115,7 @@ export class OperationReader {
     if (quantifier !== undefined) return this.#readAnyOrAll(operand, operator, quantifier);
     const right = isJsonArrow(operator) ? this.#jsonArrows.readKey(rightLevel) : this.#parser.read(rightLevel);
     if (operator !== "like" && operator !== "ilike") return binary(operator, operand, right);
-    const escape = this.#cursor.take("escape") ? this.#parser.read(rightLevel) : backslash();
+    const escape = this.#cursor.takeIf("escape") ? this.#parser.read(rightLevel) : backslash();
     return call(`operator ${operator}`, operand, right, escape);
   }
 

@@ -28,7 +28,7 @@ export const PRECEDENCE = { loosest: 0, not: 2, miscellaneous: 6, additive: 7, s
 
 /** Returns the level of the next token. A token that is not an operator is below all levels, and ends an expression. */
 export function nextOperatorLevel(cursor: Cursor): number {
-  const [word, next] = [cursor.word(), cursor.word(1)];
+  const [word, next] = [cursor.peekWord(), cursor.peekWord(1)];
   // These words are ordinary names, except in AT TIME ZONE and OPERATOR(…).
   if (word === "at" && next !== "time") return NOT_AN_OPERATOR;
   if (word === "operator" && next !== "(") return NOT_AN_OPERATOR;

@@ -5,9 +5,9 @@
  *
  * This is a recursive-descent parser, in which each method reads the part of the grammar that it is named after.
  *
- * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
+ * On the token cursor, `word` peeks, `takeIf` consumes the given tokens if they come next, and `readThenExpect(end, read)` calls
  * `read` and then requires the token `end`. `word(n)` peeks n tokens further, `takeOne` consumes one of several
- * alternatives, `list` reads items separated by commas, and `deeper` enforces the limit on nesting.
+ * alternatives, `list` reads items separated by commas, and `withinDepthLimit` enforces the limit on nesting.
  */
 import { AppError } from "@patina/base";
 import { unsupported } from "../refusals.js";
@@ -29,7 +29,7 @@ export function parseQuery(sql: string): Query {
 /** Parses the query inside a CREATE VIEW statement. */
 export function parseView(sql: string): Query {
   const cursor = new Cursor(sql);
-  while (!cursor.take("as")) cursor.next();
+  while (!cursor.takeIf("as")) cursor.next();
   return parseToEnd(cursor);
 }
 
@@ -49,9 +49,9 @@ class QueryReader {
   }
 
   query(): Query {
-    return this.#cursor.deeper(() => {
-      const hasWith = this.#cursor.take("with");
-      const isRecursive = hasWith && this.#cursor.take("recursive");
+    return this.#cursor.withinDepthLimit(() => {
+      const hasWith = this.#cursor.takeIf("with");
+      const isRecursive = hasWith && this.#cursor.takeIf("recursive");
       const named = hasWith ? this.#cursor.list(() => this.#withQuery()) : [];
       // INTERSECT binds more tightly than UNION and EXCEPT.
       const readIntersection = (): Body => this.#setOperations(["intersect"], () => this.#body());
@@ -68,10 +68,10 @@ class QueryReader {
   }
 
   #withQuery(): Query["named"][number] {
-    const alias = { name: this.#cursor.name(), columns: this.#columnNames() };
+    const alias = { name: this.#cursor.readName(), columns: this.#columnNames() };
     this.#cursor.expect("as");
     // Skip the planner hints MATERIALIZED and NOT MATERIALIZED.
-    if (!this.#cursor.take("materialized")) this.#cursor.take("not", "materialized");
+    if (!this.#cursor.takeIf("materialized")) this.#cursor.takeIf("not", "materialized");
     return { alias, query: this.#cursor.inParentheses(() => this.query()) };
   }
 
@@ -79,17 +79,17 @@ class QueryReader {
     let limit: Expression | undefined;
     let offset: Expression | undefined;
     for (;;) {
-      if (this.#cursor.take("limit")) {
-        limit = this.#cursor.take("all") ? undefined : this.#expressions.read();
+      if (this.#cursor.takeIf("limit")) {
+        limit = this.#cursor.takeIf("all") ? undefined : this.#expressions.read();
         // In SQLite's `LIMIT 20, 10`, the first number is the offset.
-        if (this.#cursor.take(",")) [offset, limit] = [limit, this.#expressions.read()];
-      } else if (this.#cursor.take("offset")) {
+        if (this.#cursor.takeIf(",")) [offset, limit] = [limit, this.#expressions.read()];
+      } else if (this.#cursor.takeIf("offset")) {
         offset = this.#expressions.read();
         this.#cursor.takeOne("row", "rows");
-      } else if (this.#cursor.take("fetch", "first") || this.#cursor.take("fetch", "next")) {
-        limit = /^rows?$/.test(this.#cursor.word()) ? { kind: "number", text: "1" } : this.#expressions.read();
+      } else if (this.#cursor.takeIf("fetch", "first") || this.#cursor.takeIf("fetch", "next")) {
+        limit = /^rows?$/.test(this.#cursor.peekWord()) ? { kind: "number", text: "1" } : this.#expressions.read();
         this.#cursor.takeOne("row", "rows");
-        if (!this.#cursor.take("only")) throw unsupported("FETCH without ONLY", "Filter by rank() to keep ties.");
+        if (!this.#cursor.takeIf("only")) throw unsupported("FETCH without ONLY", "Filter by rank() to keep ties.");
       } else return { limit, offset };
     }
   }
@@ -105,10 +105,10 @@ class QueryReader {
   }
 
   #body(): Body {
-    const verb = this.#cursor.word();
+    const verb = this.#cursor.peekWord();
     if (verb === "(") return this.#cursor.inParentheses(() => this.query());
-    if (this.#cursor.take("select")) return this.#select();
-    if (this.#cursor.take("values")) {
+    if (this.#cursor.takeIf("select")) return this.#select();
+    if (this.#cursor.takeIf("values")) {
       return {
         kind: "values",
         rows: this.#cursor.list(() => this.#cursor.inParentheses(() => this.#expressions.list())),
@@ -123,31 +123,31 @@ class QueryReader {
   }
 
   #select(): Select {
-    if (this.#cursor.take("distinct", "on")) {
+    if (this.#cursor.takeIf("distinct", "on")) {
       throw unsupported("DISTINCT ON", "Keep the rows where row_number() OVER (PARTITION BY … ORDER BY …) is 1.");
     }
     const window = (): Select["windows"][number] => ({
-      name: this.#cursor.until("as", () => this.#cursor.name()),
+      name: this.#cursor.readThenExpect("as", () => this.#cursor.readName()),
       window: readWindow(this.#expressions),
     });
     return {
       kind: "select",
       isDistinct: this.#cursor.takeOne("distinct", "all") === "distinct",
       items: this.#cursor.list(() => this.#selectItem()),
-      from: this.#cursor.take("from") ? this.#cursor.list(() => this.#sourceWithJoins()) : [],
-      where: this.#expressions.after("where"),
-      groups: this.#cursor.take("group", "by") ? this.#expressions.list() : [],
-      having: this.#expressions.after("having"),
-      windows: this.#cursor.take("window") ? this.#cursor.list(window) : [],
+      from: this.#cursor.takeIf("from") ? this.#cursor.list(() => this.#sourceWithJoins()) : [],
+      where: this.#expressions.readIfIntroducedBy("where"),
+      groups: this.#cursor.takeIf("group", "by") ? this.#expressions.list() : [],
+      having: this.#expressions.readIfIntroducedBy("having"),
+      windows: this.#cursor.takeIf("window") ? this.#cursor.list(window) : [],
     };
   }
 
   #selectItem(): Item {
-    if (this.#cursor.take("*")) return { kind: "star", table: undefined };
+    if (this.#cursor.takeIf("*")) return { kind: "star", table: undefined };
     // Skip the schema in `public.machines.*`.
-    if (this.#cursor.word(3) === "." && this.#cursor.word(4) === "*") this.#cursor.take("public", ".");
-    if (this.#cursor.word(1) === "." && this.#cursor.word(2) === "*") {
-      const table = this.#cursor.name();
+    if (this.#cursor.peekWord(3) === "." && this.#cursor.peekWord(4) === "*") this.#cursor.takeIf("public", ".");
+    if (this.#cursor.peekWord(1) === "." && this.#cursor.peekWord(2) === "*") {
+      const table = this.#cursor.readName();
       this.#cursor.expect(".", "*");
       return { kind: "star", table };
     }
@@ -157,50 +157,52 @@ class QueryReader {
   #sourceWithJoins(): Source {
     let left = this.#source();
     for (;;) {
-      const isNatural = this.#cursor.take("natural");
+      const isNatural = this.#cursor.takeIf("natural");
       const side = this.#cursor.takeOne("inner", "cross", "left", "right", "full");
-      if (side === undefined && !isNatural && this.#cursor.word() !== "join") return left;
-      this.#cursor.take("outer");
+      if (side === undefined && !isNatural && this.#cursor.peekWord() !== "join") return left;
+      this.#cursor.takeIf("outer");
       this.#cursor.expect("join");
       const right = this.#source();
-      const on = this.#expressions.after("on");
-      const using = on === undefined && this.#cursor.take("using") ? this.#columnNames() : [];
+      const on = this.#expressions.readIfIntroducedBy("on");
+      const using = on === undefined && this.#cursor.takeIf("using") ? this.#columnNames() : [];
       left = { kind: "join", side: side ?? "inner", left, right, on, using: isNatural ? "natural" : using };
     }
   }
 
   /** Parses one operand of FROM or JOIN. */
   #source(): Source {
-    return this.#cursor.word() === "(" ? this.#subqueryOrNestedJoin() : this.#tableOrFunction();
+    return this.#cursor.peekWord() === "(" ? this.#subqueryOrNestedJoin() : this.#tableOrFunction();
   }
 
   #subqueryOrNestedJoin(): Source {
     // Look past all opening parentheses to tell `((SELECT …))` from `((a JOIN b) JOIN c)`.
     let ahead = 1;
-    while (this.#cursor.word(ahead) === "(") ahead++;
+    while (this.#cursor.peekWord(ahead) === "(") ahead++;
     if (this.#cursor.isAtQuery(ahead))
       return { kind: "query", query: this.#cursor.inParentheses(() => this.query()), alias: this.#alias("") };
-    return this.#cursor.inParentheses(() => this.#cursor.deeper(() => this.#sourceWithJoins()));
+    return this.#cursor.inParentheses(() => this.#cursor.withinDepthLimit(() => this.#sourceWithJoins()));
   }
 
   #tableOrFunction(): Source {
     if (!this.#cursor.isAtName()) throw this.#cursor.unexpected();
-    if (this.#cursor.word() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
+    if (this.#cursor.peekWord() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
     // Keep only the last two parts of a qualified name, which drops the name of the database.
     let schema: string | undefined;
-    let name = this.#cursor.name();
-    while (this.#cursor.take(".")) {
+    let name = this.#cursor.readName();
+    while (this.#cursor.takeIf(".")) {
       schema = name;
-      name = this.#cursor.name();
+      name = this.#cursor.readName();
     }
-    if (this.#cursor.word() === "(")
+    if (this.#cursor.peekWord() === "(")
       return { kind: "function", call: readCall(this.#expressions, name), alias: this.#alias(name) };
     // INDEXED is not reserved, so it must not be mistaken for an alias in INDEXED BY.
     const alias =
-      this.#cursor.word() === "indexed" && this.#cursor.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
+      this.#cursor.peekWord() === "indexed" && this.#cursor.peekWord(1) === "by"
+        ? { name, columns: [] }
+        : this.#alias(name);
     // Skip SQLite's planner hints, which do not affect the result.
-    if (this.#cursor.take("indexed", "by")) this.#cursor.name();
-    else this.#cursor.take("not", "indexed");
+    if (this.#cursor.takeIf("indexed", "by")) this.#cursor.readName();
+    else this.#cursor.takeIf("not", "indexed");
     return { kind: "table", schema, name, alias };
   }
 
@@ -210,13 +212,13 @@ class QueryReader {
   }
 
   #aliasName(): string | undefined {
-    return this.#cursor.take("as") || this.#cursor.isAtName() ? this.#cursor.name() : undefined;
+    return this.#cursor.takeIf("as") || this.#cursor.isAtName() ? this.#cursor.readName() : undefined;
   }
 
   /** Parses an optional list of column names in parentheses. */
   #columnNames(): string[] {
-    return this.#cursor.word() === "("
-      ? this.#cursor.inParentheses(() => this.#cursor.list(() => this.#cursor.name()))
+    return this.#cursor.peekWord() === "("
+      ? this.#cursor.inParentheses(() => this.#cursor.list(() => this.#cursor.readName()))
       : [];
   }
 }

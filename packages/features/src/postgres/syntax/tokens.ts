@@ -3,7 +3,7 @@
  * dollar-quoted strings. It also accepts SQLite's blob literals, and its names in backticks or square brackets.
  */
 import { foldName } from "@patina/database/threads";
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 
 export interface Token {
   readonly kind: "word" | "quoted" | "string" | "number" | "blob" | "parameter" | "symbol";
@@ -25,7 +25,7 @@ const SYMBOL = /::|->>?|#>>?|!?~~?\*?|<[=><@]|>[=>]|[!=]=|\|\||&&|@[>@]|[^]/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f", "\\": "\\", "'": "'" };
 
 export function* tokensOf(sql: string): Generator<Token, void> {
-  if (sql.includes("\0")) throw refusal("22021", "the SQL has a NUL character", "Remove it.");
+  if (sql.includes("\0")) throw sqlStateError("22021", "the SQL has a NUL character", "Remove it.");
   let last: Token | undefined;
   for (let start = afterBlanks(sql, 0); start < sql.length; start = afterBlanks(sql, last.end)) {
     // `[` is a symbol in `tags[1]` and in `ARRAY [1]`. Anywhere else, it starts a quoted name as in SQLite.
@@ -99,7 +99,8 @@ function unquoted(sql: string, start: number): Scanned {
 /** Returns where a number or parameter ends. Rejects `10ms`, in which `ms` would otherwise silently become an alias. */
 function checkedEndOf(text: string, sql: string, start: number): number {
   const end = start + text.length;
-  if (matchAt(WORD, sql, end) !== "") throw refusal("42601", `trailing junk after ${text}`, "Put a space after it.");
+  if (matchAt(WORD, sql, end) !== "")
+    throw sqlStateError("42601", `trailing junk after ${text}`, "Put a space after it.");
   return end;
 }
 
@@ -125,5 +126,5 @@ function unescaped(letter: string): string {
 }
 
 function unclosed(quote: string): Error {
-  return refusal("42601", `unclosed ${quote} in the SQL text`, "Close the quote.");
+  return sqlStateError("42601", `unclosed ${quote} in the SQL text`, "Close the quote.");
 }

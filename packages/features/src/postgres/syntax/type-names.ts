@@ -25,17 +25,17 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function readTypeName(cursor: Cursor): TypeName {
-  cursor.take("pg_catalog", ".");
-  const given = cursor.name();
-  let name = cursor.take("varying") ? "varchar" : (SYNONYMS.get(given) ?? given);
+  cursor.takeIf("pg_catalog", ".");
+  const given = cursor.readName();
+  let name = cursor.takeIf("varying") ? "varchar" : (SYNONYMS.get(given) ?? given);
   // Skip the second word of `double precision`.
-  cursor.take("precision");
+  cursor.takeIf("precision");
   const modifier = (): number => {
     if (!/^\d{1,9}$/.test(cursor.peek()?.value ?? "")) throw cursor.unexpected();
     return Number(cursor.next().value);
   };
-  const modifiers = cursor.word() === "(" ? cursor.inParentheses(() => cursor.list(modifier)) : [];
-  if (cursor.take("with", "time", "zone")) name += "tz";
-  cursor.take("without", "time", "zone");
-  return { name, modifiers, isArray: cursor.take("[", "]") };
+  const modifiers = cursor.peekWord() === "(" ? cursor.inParentheses(() => cursor.list(modifier)) : [];
+  if (cursor.takeIf("with", "time", "zone")) name += "tz";
+  cursor.takeIf("without", "time", "zone");
+  return { name, modifiers, isArray: cursor.takeIf("[", "]") };
 }

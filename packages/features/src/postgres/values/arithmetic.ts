@@ -3,8 +3,8 @@
  * queries call. PostgreSQL reports overflow and division by zero as errors, whereas SQLite carries on with a real, an
  * infinity or NULL. A `numeric` is stored as a double but calculated in decimal, so that 0.1 + 0.2 is 0.3.
  */
-import { refusal, unsupported } from "../refusals.js";
-import { inNumericRange, outOfRange, roundDecimal } from "./numbers.js";
+import { sqlStateError, unsupported } from "../refusals.js";
+import { checkedNumeric, outOfRange, roundDecimal } from "./numbers.js";
 import { checkedInt64, fromText, type Value } from "./text-forms.js";
 
 /** The number `digits` × 10 ^ `exponent`. */
@@ -25,8 +25,8 @@ const POWERS = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`));
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /** Returns the value unchanged, but throws if it is zero. */
-export function divisor<T extends Value>(value: T): T {
-  if (Number(value) === 0) throw refusal("22012", "division by zero", "Divide by nullif(value, 0).");
+export function checkedDivisor<T extends Value>(value: T): T {
+  if (Number(value) === 0) throw sqlStateError("22012", "division by zero", "Divide by nullif(value, 0).");
   return value;
 }
 
@@ -38,14 +38,18 @@ function numberOf(value: Value): number | bigint {
 function integerOf(value: Value): bigint {
   const number = numberOf(value);
   if (typeof number === "bigint" || Number.isSafeInteger(number)) return BigInt(number);
-  throw refusal("42804", `the value ${number} is not a valid bigint`, "Cast the column to float8, or correct the row.");
+  throw sqlStateError(
+    "42804",
+    `the value ${number} is not a valid bigint`,
+    "Cast the column to float8, or correct the row.",
+  );
 }
 
 function applyToIntegers(operator: string, left: bigint, right: bigint): bigint {
   if (operator === "+") return left + right;
   if (operator === "-") return left - right;
   if (operator === "*") return left * right;
-  return operator === "/" ? left / divisor(right) : left % divisor(right);
+  return operator === "/" ? left / checkedDivisor(right) : left % checkedDivisor(right);
 }
 
 export function integerResult(operator: string, left: Value, right: Value): bigint {
@@ -56,7 +60,7 @@ function applyToFloats(operator: string, left: number, right: number): number {
   if (operator === "+") return left + right;
   if (operator === "-") return left - right;
   if (operator === "*") return left * right;
-  return operator === "/" ? left / divisor(right) : left % divisor(right);
+  return operator === "/" ? left / checkedDivisor(right) : left % checkedDivisor(right);
 }
 
 export function floatResult(operator: string, one: Value, other: Value): number {
@@ -74,7 +78,7 @@ export function floatResult(operator: string, one: Value, other: Value): number 
 export function decimalOf(value: Value): Decimal {
   const number = numberOf(value);
   if (typeof number === "bigint" || Number.isSafeInteger(number)) return { digits: BigInt(number), exponent: 0 };
-  const text = String(inNumericRange(number));
+  const text = String(checkedNumeric(number));
   // The text has a form such as `1.25` or `1.25e-7`. Each digit after the point lowers the exponent by one.
   const [point, exponentAt] = [text.indexOf("."), text.indexOf("e")];
   const end = exponentAt === -1 ? text.length : exponentAt;
@@ -96,14 +100,14 @@ function isSafe(digits: bigint): boolean {
 
 export function quotientOf(left: Decimal, right: Decimal): number {
   const exponent = Math.min(left.exponent, right.exponent);
-  const [one, other] = [digitsAt(left, exponent), divisor(digitsAt(right, exponent))];
+  const [one, other] = [digitsAt(left, exponent), checkedDivisor(digitsAt(right, exponent))];
   // Adding 0 turns -0 into 0.
   if (isSafe(one) && isSafe(other)) return Number(one) / Number(other) + 0;
   // The operands do not fit into doubles exactly, so divide them as integers, with extra digits for the fraction.
   const paddedExponent = left.exponent - QUOTIENT_DIGITS;
   const paddedDividend = digitsAt(left, paddedExponent);
   const quotient: Decimal = { digits: paddedDividend / right.digits, exponent: paddedExponent - right.exponent };
-  return Number(nearest(quotient));
+  return Number(nearestSqliteNumber(quotient));
 }
 
 /** Applies any operator other than division, with an exact result. */
@@ -114,13 +118,13 @@ export function applyToDecimals(operator: string, left: Decimal, right: Decimal)
 }
 
 /** Converts a decimal to the nearest value that SQLite can hold. */
-export function nearest({ digits, exponent }: Decimal): number | bigint {
+export function nearestSqliteNumber({ digits, exponent }: Decimal): number | bigint {
   const isInt64 = exponent === 0 && BigInt.asIntN(64, digits) === digits;
   if (isInt64) return digits;
   // 125 × 10^-2 is computed as 125 / 100 if doubles hold both numbers exactly. Otherwise its text is parsed.
   const power = POWERS[-exponent];
   if (power !== undefined && isSafe(digits)) return Number(digits) / power;
-  return inNumericRange(Number(`${digits}e${exponent}`), digits === 0n);
+  return checkedNumeric(Number(`${digits}e${exponent}`), digits === 0n);
 }
 
 /**
@@ -139,7 +143,7 @@ export function withoutNoise(value: number | bigint): number | bigint {
 export function decimalResult(operator: string, left: Value, right: Value, scale: number | undefined): number | bigint {
   if (operator === "/") return roundedQuotient(quotientOf(decimalOf(left), decimalOf(right)));
   const exact = applyToDecimals(operator, decimalOf(left), decimalOf(right));
-  const result = nearest(exact);
+  const result = nearestSqliteNumber(exact);
   if (scale === undefined) return withoutNoise(result);
   // A column may hold more digits than its type allows.
   const decimalPlaces = -exact.exponent;

@@ -4,7 +4,7 @@
  * the first of duplicate keys instead of the last, and accept JSON5.
  */
 import type { SqlValue } from "@patina/base";
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 
 const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
 /** Both patterns match whole strings too, so that punctuation or white space inside a string is passed over. */
@@ -23,7 +23,7 @@ export function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw refusal("22P02", "invalid input syntax for type json", "Correct the value, or pass it through json().");
+    throw sqlStateError("22P02", "invalid input syntax for type json", "Correct the value, or pass it through json().");
   }
 }
 
@@ -85,7 +85,7 @@ function valueOfLastKey(keysAndValues: readonly string[], key: string): string |
 function followPath(json: string, path: string): string | null {
   const steps = [...path.slice(1).matchAll(PATH_STEP)];
   if (steps.map(([step]) => step).join("") !== path.slice(1))
-    throw refusal("22023", `bad JSON path: ${path}`, "Write it like $.key[0].");
+    throw sqlStateError("22023", `bad JSON path: ${path}`, "Write it like $.key[0].");
   let member: string | null = json;
   for (const [, quotedKey, bareKey, indexFromStart, indexFromEnd] of steps) {
     // Only an array or an object has members.
@@ -126,5 +126,9 @@ function decodeString(member: string): string {
 export function lengthOfArray(json: string): bigint {
   const whole = parsedJson(json);
   if (Array.isArray(whole)) return BigInt(whole.length);
-  throw refusal("22023", "cannot get array length of a non-array", "Keep the rows where json_type(value) = 'array'.");
+  throw sqlStateError(
+    "22023",
+    "cannot get array length of a non-array",
+    "Keep the rows where json_type(value) = 'array'.",
+  );
 }

@@ -2,7 +2,7 @@
  * Rounds and formats numbers as PostgreSQL does, so that the PostgreSQL listener returns the same digits. The rules
  * differ between `numeric` (decimal) and `double precision` (float), although Patina holds both as doubles.
  */
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 
 /** Rounds a `numeric`: halves go away from zero. It works on the decimal digits, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
@@ -47,14 +47,14 @@ export function decimalText(value: number | bigint, scale: number | undefined): 
 }
 
 export function outOfRange(): Error {
-  return refusal("22003", "value out of range for type double precision", "Leave such values out.");
+  return sqlStateError("22003", "value out of range for type double precision", "Leave such values out.");
 }
 
 /**
  * Returns the value, or throws if it has overflowed. A numeric is held as a double, whose range is smaller than
  * PostgreSQL's. If `mayBeZero` is false, the true value is not zero, so 0 is rejected as an underflow.
  */
-export function inNumericRange(value: number, mayBeZero = true): number {
+export function checkedNumeric(value: number, mayBeZero = true): number {
   if (Number.isFinite(value) && (mayBeZero || value !== 0)) return value;
   throw unsupported("a numeric beyond the range of double precision", "Leave such values out.");
 }

@@ -5,9 +5,9 @@
  */
 import { isUtf8 } from "node:buffer";
 import type { SqlValue } from "@patina/base";
-import { refusal } from "../refusals.js";
-import { itemOf, type SqlType, typeWithOid } from "./sql-types.js";
-import { arrayOf, fromText, type Value, withoutMonths } from "./text-forms.js";
+import { sqlStateError } from "../refusals.js";
+import { arrayItemTypeOf, type SqlType, typeWithOid } from "./sql-types.js";
+import { arrayOf, fromText, type Value, checkedIntervalMicros } from "./text-forms.js";
 import { DAY, timeText, YEAR_2000 } from "./times.js";
 
 const [UUID, JSONB] = [2950, 3802];
@@ -22,7 +22,7 @@ export function parameterOf(given: Uint8Array | null, oid: number, isBinary: boo
   // First, decode the bytes. `value` is undefined for invalid bytes, and for binary data of an unsupported type.
   const value = isBinary ? type && fromBinary(bytes, oid, type) : textOf(bytes);
   if (value === undefined)
-    throw refusal("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
+    throw sqlStateError("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
 
   // Second, parse text such as "42" into a value of its type. A binary value needs no parsing.
   if (isBinary || typeof value !== "string") return value;
@@ -45,7 +45,7 @@ function numberIfNumeric(text: string): Value {
 /** Decodes a value in the binary format. Returns undefined if the bytes are not a valid value of this type. */
 function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefined {
   const { length } = bytes;
-  if (itemOf(type) !== undefined) return binaryArray(bytes); // Only an array type has an item type.
+  if (arrayItemTypeOf(type) !== undefined) return binaryArray(bytes); // Only an array type has an item type.
   if (type === "bytea") return bytes;
   if (oid === UUID) return bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   // Binary `jsonb` is a version byte followed by JSON text.
@@ -53,7 +53,7 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
   if (type === "numeric") return binaryNumeric(bytes);
   if (type === "interval" && length === 16) {
     // An interval consists of microseconds (eight bytes), days (four) and months (four).
-    return withoutMonths(bytes.readInt32BE(12), bytes.readBigInt64BE() + BigInt(bytes.readInt32BE(8)) * DAY);
+    return checkedIntervalMicros(bytes.readInt32BE(12), bytes.readBigInt64BE() + BigInt(bytes.readInt32BE(8)) * DAY);
   }
 
   // Each remaining type is one fixed-width number. Dates count days, and timestamps microseconds, from the year 2000.
@@ -100,7 +100,7 @@ function binaryArray(bytes: Buffer): Value | undefined {
   if (bytes.length < 12 || bytes.readUInt32BE() > 1) return undefined;
   const oid = bytes.readUInt32BE(8);
   // Reject an item type that is an array or is unknown. The fallback "any[]" makes one test cover both cases.
-  if (itemOf(typeWithOid(oid) ?? "any[]") !== undefined) return undefined;
+  if (arrayItemTypeOf(typeWithOid(oid) ?? "any[]") !== undefined) return undefined;
   const items: SqlValue[] = [];
   for (let at = 20; at < bytes.length;) {
     // A negative length means NULL. If the length itself is cut off, Infinity makes the bounds check fail.

@@ -3,7 +3,7 @@
  * JavaScript's, and LIKE patterns become SQLite's. Syntax that has no certain equivalent is rejected, so that it cannot
  * silently match different rows.
  */
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 
 const LETTER = String.raw`\p{Alphabetic}`;
 const WORD = `${LETTER}0-9_`;
@@ -60,7 +60,7 @@ export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
   try {
     return new RegExp(source, ignoresCase || body !== pattern ? "siu" : "su");
   } catch {
-    throw refusal(
+    throw sqlStateError(
       "2201B",
       `the regular expression "${pattern}" cannot be read`,
       "Check its brackets, and leave out options.",
@@ -85,7 +85,8 @@ function refuse(piece: string): never {
  * because it may be empty, which SQLite does not allow.
  */
 export function likePatternOf(pattern: string, escape: string): string {
-  if (Array.from(escape).length > 1) throw refusal("22025", "invalid escape string", "Give one character, or none.");
+  if (Array.from(escape).length > 1)
+    throw sqlStateError("22025", "invalid escape string", "Give one character, or none.");
   let result = "";
   let followsEscape = false;
   for (const character of pattern) {

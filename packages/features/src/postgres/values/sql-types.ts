@@ -88,14 +88,14 @@ export function typeWithOid(oid: number): SqlType | undefined {
 
 /** Returns 0 for a type that PostgreSQL lacks, which leaves the choice to the client. */
 export function oidOf(type: SqlType): number {
-  const item = itemOf(type);
+  const item = arrayItemTypeOf(type);
   const entry = POSTGRES_TYPES.find((it) => it.type === (item ?? type));
   if (entry === undefined) return 0;
   return item === undefined ? entry.oid : entry.arrayOid;
 }
 
 /** Returns an array's item type, or undefined if the type is not an array. */
-export function itemOf(type: SqlType): Scalar | undefined {
+export function arrayItemTypeOf(type: SqlType): Scalar | undefined {
   return type.endsWith("[]") ? (type.slice(0, -2) as Scalar) : undefined;
 }
 

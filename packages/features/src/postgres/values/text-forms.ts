@@ -5,10 +5,10 @@
  * while a query runs.
  */
 import type { SqlValue } from "@patina/base";
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 import { parsedJson } from "./json.js";
-import { decimalText, floatText, inNumericRange, outOfRange, roundDecimal, roundFloat } from "./numbers.js";
-import { isNumber, isTime, itemOf, type Shape, type SqlType } from "./sql-types.js";
+import { decimalText, floatText, checkedNumeric, outOfRange, roundDecimal, roundFloat } from "./numbers.js";
+import { isNumber, isTime, arrayItemTypeOf, type Shape, type SqlType } from "./sql-types.js";
 import { elapsedText, intervalOf, looksLikeTime, microsOf, timeText } from "./times.js";
 
 export type Value = NonNullable<SqlValue>;
@@ -17,7 +17,7 @@ export type Value = NonNullable<SqlValue>;
 const ARRAY_ITEM = /\s*(?:"((?:[^"\\]|\\.)*)"\s*|([^,{}"\\\s][^,{}"\\]*))(?:,|$)/gsy;
 
 export function fromText(text: string, type: SqlType): Value {
-  const item = itemOf(type);
+  const item = arrayItemTypeOf(type);
   if (item !== undefined) return arrayOf(splitArrayText(text).map((it) => (it === null ? null : fromText(it, item))));
   if (isTime(type)) {
     const appliesUtcOffset = type === "timestamptz";
@@ -26,7 +26,7 @@ export function fromText(text: string, type: SqlType): Value {
   }
   const value = parseScalar(text, type);
   if (value !== undefined) return value;
-  throw refusal(
+  throw sqlStateError(
     "22P02",
     `invalid input syntax for type ${type}: "${text}"`,
     "Correct the value, or cast the other side to text.",
@@ -54,7 +54,7 @@ function parseScalar(text: string, type: SqlType): Value | undefined {
       return /^\\x[\da-f]*$/.test(word) && word.length % 2 === 0 ? Buffer.from(word.slice(2), "hex") : undefined;
     case "interval": {
       const { months, micros } = intervalOf(text);
-      return withoutMonths(months, micros);
+      return checkedIntervalMicros(months, micros);
     }
     default:
       return text;
@@ -65,7 +65,7 @@ function parseNumber(word: string, type: "numeric" | "float8"): Value | undefine
   if (word === "nan") throw unsupported("NaN", "Use NULL.");
   if (/^[-+]?inf(inity)?$/.test(word)) {
     const infinity = word.startsWith("-") ? -Infinity : Infinity;
-    if (type === "numeric") inNumericRange(infinity); // Throws, because only a float may be infinite.
+    if (type === "numeric") checkedNumeric(infinity); // Throws, because only a float may be infinite.
     return infinity;
   }
   if (type === "numeric" && /^-?\d{1,18}$/.test(word)) return BigInt(word);
@@ -73,20 +73,20 @@ function parseNumber(word: string, type: "numeric" | "float8"): Value | undefine
   const value = Number(word);
   // The written digits distinguish a true zero from a tiny number that has underflowed to 0.
   const isZero = !/^[^e]*[1-9]/.test(word);
-  if (type === "numeric") return inNumericRange(value, isZero);
+  if (type === "numeric") return checkedNumeric(value, isZero);
   if (Number.isFinite(value) && (isZero || value !== 0)) return value;
   throw outOfRange();
 }
 
 /** Returns an interval's microseconds. Throws if it also has months, because a month has no fixed length. */
-export function withoutMonths(months: number, micros: bigint): bigint {
+export function checkedIntervalMicros(months: number, micros: bigint): bigint {
   if (months === 0) return checkedInt64(micros);
   throw unsupported("an interval of months or years in this place", "Add it to a time as a literal, or count in days.");
 }
 
 export function checkedInt64(integer: bigint): bigint {
   if (BigInt.asIntN(64, integer) === integer) return integer;
-  throw refusal("22003", "bigint out of range", "Use double precision.");
+  throw sqlStateError("22003", "bigint out of range", "Use double precision.");
 }
 
 function splitArrayText(text: string): (string | null)[] {
@@ -95,7 +95,11 @@ function splitArrayText(text: string): (string | null)[] {
   // The literal is valid only if it has braces, and the items cover all the text between them.
   const matchedLength = parts.reduce((length, [part]) => length + part.length, 0);
   if (inner === undefined || matchedLength !== inner.length) {
-    throw refusal("22P02", `malformed array literal: "${text}"`, 'Write an array of one dimension, as {a,"b c"}.');
+    throw sqlStateError(
+      "22P02",
+      `malformed array literal: "${text}"`,
+      'Write an array of one dimension, as {a,"b c"}.',
+    );
   }
   return parts.map(([, quoted, bare = ""]) => {
     if (quoted !== undefined) return quoted.replace(/\\(.)/gs, "$1");
@@ -167,7 +171,7 @@ function castNumber(value: number | bigint, from: Shape, to: SqlType): Value {
   if (!isNumber(to)) return fromText(String(value), to);
   if (to === "float8") return Number(value);
   if (typeof value === "bigint") return value;
-  if (to === "numeric") return inNumericRange(Number(value.toPrecision(15)));
+  if (to === "numeric") return checkedNumeric(Number(value.toPrecision(15)));
   // What remains is a cast of a double to an integer. `fromText` rejects an infinity.
   if (!Number.isFinite(value)) return fromText(String(value), to);
   return checkedInt64(BigInt(from.type === "numeric" ? roundDecimal(value, 0) : roundFloat(value)));

@@ -2,7 +2,7 @@
  * Parses, formats and shifts times and intervals for the PostgreSQL listener. Calculations use microseconds since 1970,
  * while times in SQL are text such as `2026-03-01 10:00:30`. The time zone is always UTC, so every day has 24 hours.
  */
-import { refusal, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.js";
 
 export const SECOND = 1_000_000n;
 export const DAY = 86_400n * SECOND;
@@ -46,7 +46,7 @@ export function microsOf(text: string, usesZone = true): bigint {
   const isBadDate = midnight.getUTCDate() !== Number(day.slice(8));
   const isBadField = Number(minute) > 59 || Number(second) > 60;
   if (isBadDate || isBadField || seconds > 86_400) {
-    throw refusal("22008", `date/time field value out of range: "${text}"`, "Give a time that exists.");
+    throw sqlStateError("22008", `date/time field value out of range: "${text}"`, "Give a time that exists.");
   }
   const zoneSeconds = clockSeconds(zone[0], zone[1], zone[2]) * (sign === "-" ? -1 : 1);
   const unixSeconds = midnight.getTime() / 1000 + seconds - (usesZone ? zoneSeconds : 0);

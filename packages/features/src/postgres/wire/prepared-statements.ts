@@ -60,7 +60,7 @@ export class PreparedStatements {
 }
 
 /** Remembers a statement's result columns, and throws if they have changed, which only a schema change can cause. */
-export function pinColumns(prepared: Prepared, columns: readonly Column[]): void {
+export function pinOrCheckColumns(prepared: Prepared, columns: readonly Column[]): void {
   prepared.columns ??= columns;
   const pinned = prepared.columns;
   const isSame = ({ name, type }: Column, i: number): boolean => name === pinned[i]?.name && type === pinned[i].type;

@@ -3,7 +3,7 @@
  * encoded here as protocol messages, in text or binary format. A client may fetch the rows in several parts, so
  * `Result` buffers those that it has not sent yet.
  */
-import { announcedFor, type ColumnType } from "../column-types.js";
+import { wireTypeOf, type ColumnType } from "../column-types.js";
 import type { Rows } from "../ports.js";
 import { int16, int32, message, text, type Wire } from "./messages.js";
 
@@ -20,7 +20,7 @@ export function isBinary(formats: readonly number[], at: number): boolean {
 }
 
 export function columnsOf({ columns, types }: Rows): Column[] {
-  return columns.map((name, i) => ({ name, type: announcedFor(types?.[i] ?? "text") }));
+  return columns.map((name, i) => ({ name, type: wireTypeOf(types?.[i] ?? "text") }));
 }
 
 /** Builds a RowDescription message, or NoData for a command that returns no rows. */

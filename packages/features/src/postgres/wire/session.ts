@@ -16,7 +16,7 @@ import { type Command, commandsOf } from "./commands.js";
 import { asPostgresError, PostgresError, tooMany } from "./errors.js";
 import { errorMessage, type Fields, int16, int32, message, text, violation, type Wire } from "./messages.js";
 import { type Portal, Portals } from "./portals.js";
-import { pinColumns, type Prepared, PreparedStatements } from "./prepared-statements.js";
+import { pinOrCheckColumns, type Prepared, PreparedStatements } from "./prepared-statements.js";
 import { columnsOf, description, isBinary, Result } from "./result.js";
 import { TransactionStatus } from "./transaction-status.js";
 
@@ -172,7 +172,7 @@ export class Session {
       const rows = await this.#query(prepared.command.sql, { oids: prepared.oids });
       let lines = "";
       for await (const batch of rows.batches) lines += batch;
-      pinColumns(prepared, columnsOf(rows));
+      pinOrCheckColumns(prepared, columnsOf(rows));
       // The rows are JSON lines such as `["20"]`, so their only digits are the type ids.
       prepared.oids = (lines.match(/\d+/g) ?? []).map(Number);
     }
@@ -214,7 +214,7 @@ export class Session {
     const result = new Result(await this.#query(command.sql, { oids, values: portal.values }));
     try {
       // This records the columns on first use, and throws if they have changed since.
-      pinColumns(portal.prepared, result.columns);
+      pinOrCheckColumns(portal.prepared, result.columns);
     } catch (thrown) {
       await result.close();
       throw thrown;

@@ -14,9 +14,9 @@ import type { QuerySpec } from "../query-spec.js";
 import { cellsText, typedCellsText } from "../value-text.js";
 import type { Run } from "../whole-runs.js";
 import type { Deadline } from "./deadline.js";
-import { Increments, type RowUpdates } from "./increments.js";
+import { IncrementalUpdater, type RowUpdates } from "./increments.js";
 import type { QueryIndex, TableUse } from "./query-index.js";
-import { TimeShare } from "./time-share.js";
+import { TimeBudget } from "./time-share.js";
 
 export interface TrackerContext<Query> {
   readonly db: Database;
@@ -35,18 +35,18 @@ export class ChangeTracker<Query> {
   readonly #context: TrackerContext<Query>;
   readonly #query: Query;
   /** Performs the updates by key. It is set only by `trackKeys`. */
-  #keyUpdater: Increments<Query> | undefined;
+  #keyUpdater: IncrementalUpdater<Query> | undefined;
   /** The index entries that `trackTables` has added, one for each of the query's tables. */
   #indexEntries: TableUse<Query>[] = [];
   /** The query's time budget. It sets each update's deadline, from the number of keys and the time used lately. */
-  #timeBudget: TimeShare;
+  #timeBudget: TimeBudget;
   #lastFailureMs = NEVER;
   #suspendedUntilMs = NEVER;
 
   constructor(context: TrackerContext<Query>, query: Query) {
     this.#context = context;
     this.#query = query;
-    this.#timeBudget = new TimeShare(context.limits.sliceMs);
+    this.#timeBudget = new TimeBudget(context.limits.sliceMs);
   }
 
   get matchCount(): number {
@@ -60,15 +60,15 @@ export class ChangeTracker<Query> {
   /** Starts updates by key, by loading the run's matches. Yields after each match, so that other queries can run. */
   *trackKeys({ planned: { plan }, rows, matches }: Run, form: QuerySpec["form"]): Generator<void> {
     const { db, index, deadline, limits } = this.#context;
-    this.#keyUpdater = new Increments({
+    this.#keyUpdater = new IncrementalUpdater({
       db,
       index,
       query: this.#query,
       plan,
       cellsText: form === "typed" ? typedCellsText : cellsText,
-      onStep: () => deadline.check(),
+      onStep: () => deadline.throwIfPassed(),
     });
-    this.#timeBudget = new TimeShare(limits.sliceMs);
+    this.#timeBudget = new TimeBudget(limits.sliceMs);
     // If each match has exactly one result row, the rows' keys are the matches, and `matches` is empty.
     const areRowKeysTheMatches = plan.keyed?.matchesSql === undefined;
     const allMatches = areRowKeysTheMatches ? rows.map(([key]) => key) : matches;

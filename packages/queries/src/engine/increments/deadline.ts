@@ -1,7 +1,7 @@
 /**
  * The deadline of the incremental update that a live query (a SQL subscription) is making. All queries share one thread
  * and one SQLite connection, so they also share this object: a query sets `untilMs` before its update, and its
- * statements call `check` while they run.
+ * statements call `throwIfPassed` while they run.
  */
 import { AppError } from "@patina/base";
 
@@ -13,7 +13,7 @@ export class Deadline {
     this.#nowMs = nowMs;
   }
 
-  check(): void {
+  throwIfPassed(): void {
     if (this.#nowMs() > this.untilMs) throw new AppError("sql-deadline", "the query has used up its time");
   }
 }

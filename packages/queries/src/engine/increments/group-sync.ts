@@ -9,7 +9,7 @@
  */
 import { must } from "@patina/base";
 import type { GroupStatements } from "../plan/keyed-plan.js";
-import { isGarbled } from "../plan/match.js";
+import { mayHaveInvalidUtf8 } from "../plan/match.js";
 import { firstSourceKey, type MatchTracker } from "./match-tracker.js";
 
 /** Updates the matches of `groups`. If a row has moved to or from another group, adds that group to `groups`. */
@@ -21,16 +21,16 @@ export function syncGroups<Query>(
   // The loop also visits the groups that it adds, because those groups will be recomputed too.
   for (const group of groups) {
     // `group` holds the GROUP BY values as text. Decoding alters invalid UTF-8, so SQLite would not find such a group.
-    if (isGarbled(group)) return "needs-whole-run";
+    if (mayHaveInvalidUtf8(group)) return "needs-whole-run";
     const matchesInDatabase = matches.read(statements, group);
     const differing = symmetricDifference(matches.remembered.inGroup(group), matchesInDatabase);
-    // `refresh` works on one table row at a time. Every match includes a row of the first table in FROM, so refreshing
+    // `refreshAndListGroups` works on one table row at a time. Every match includes a row of the first table in FROM, so refreshing
     // those rows covers all the differing matches.
     const keys = new Set([...differing].map(firstSourceKey));
     for (const key of keys) {
       const firstTable = must(matches.remembered.sources[0], "a source");
-      // `refresh` remembers the row's current matches, and returns the groups that the row was in and is in now.
-      for (const affectedGroup of matches.refresh(firstTable, key)) groups.add(affectedGroup);
+      // `refreshAndListGroups` remembers the row's current matches, and returns the groups that the row was in and is in now.
+      for (const affectedGroup of matches.refreshAndListGroups(firstTable, key)) groups.add(affectedGroup);
     }
   }
   return "synced";

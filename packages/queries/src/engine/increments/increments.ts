@@ -27,7 +27,7 @@ import type { QueryIndex } from "./query-index.js";
  */
 export type RowUpdates = Map<string, string | undefined>;
 
-export interface IncrementsOptions<Query> {
+export interface IncrementalUpdaterOptions<Query> {
   readonly db: Database;
   readonly index: QueryIndex<Query>;
   readonly query: Query;
@@ -41,7 +41,7 @@ type KeysBySource<Query> = ReadonlyMap<Source<Query>, ReadonlySet<string>>;
 
 const NOT_IN_RESULT = undefined;
 
-export class Increments<Query> {
+export class IncrementalUpdater<Query> {
   readonly #plan: KeyedPlan;
   /** Holds the remembered matches, and reads the current ones from the database. */
   readonly #matches: MatchTracker<Query>;
@@ -51,7 +51,7 @@ export class Increments<Query> {
   readonly #columnCount: number;
   readonly #cellsText: (cells: readonly SqlValue[]) => string;
 
-  constructor({ db, index, query, plan, cellsText, onStep }: IncrementsOptions<Query>) {
+  constructor({ db, index, query, plan, cellsText, onStep }: IncrementalUpdaterOptions<Query>) {
     this.#plan = must(plan.keyed, "a keyed plan");
     const remembered = new MatchSet(this.#plan, index, query);
     this.#reader = new KeyReader(db, plan.bound, onStep);
@@ -115,8 +115,8 @@ export class Increments<Query> {
     const groups = new Set<string>();
     for (const [source, keys] of keysBySource) {
       for (const key of keys) {
-        // `refresh` rereads the row's matches, and returns the group of each old and each new match.
-        for (const group of this.#matches.refresh(source, key)) groups.add(group);
+        // `refreshAndListGroups` rereads the row's matches, and returns the group of each old and each new match.
+        for (const group of this.#matches.refreshAndListGroups(source, key)) groups.add(group);
       }
     }
     // Recomputing host 2's group may count a new task whose key has not been reported yet. Remember that task's match
@@ -138,7 +138,7 @@ export class Increments<Query> {
   #touchesAnyMatch(keysBySource: KeysBySource<Query>): boolean {
     for (const [source, keys] of keysBySource) {
       let touchedCount = 0;
-      for (const key of keys) touchedCount += this.#matches.refresh(source, key).length;
+      for (const key of keys) touchedCount += this.#matches.refreshAndListGroups(source, key).length;
       if (touchedCount > 0) return true;
     }
     return false;

@@ -1,5 +1,5 @@
 /**
- * Runs the statements with which `Increments` rereads a part of a live query (a SQL subscription), such as
+ * Runs the statements with which `IncrementalUpdater` rereads a part of a live query (a SQL subscription), such as
  * `SELECT … WHERE (app = @p1) AND id = @k0`. It binds the query's own parameters (`@p1`, …) and the values of one key
  * (`@k0`, …), caches the compiled statements, and limits how much one update may read.
  */

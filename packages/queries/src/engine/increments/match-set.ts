@@ -44,7 +44,7 @@ export class MatchSet<Query> {
     for (const [i, source] of this.sources.entries()) {
       const key = keys[i] ?? "";
       source.matches.add(key, match);
-      this.#index.hold(source, key);
+      this.#index.watchRow(source, key);
     }
   }
 
@@ -55,7 +55,7 @@ export class MatchSet<Query> {
     for (const [i, source] of this.sources.entries()) {
       const key = keys[i] ?? "";
       source.matches.delete(key, match);
-      if (!source.matches.has(key)) this.#index.release(source, key);
+      if (!source.matches.has(key)) this.#index.unwatchRow(source, key);
     }
   }
 

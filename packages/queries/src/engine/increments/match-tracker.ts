@@ -1,7 +1,7 @@
 /**
  * A live query (a SQL subscription) remembers which rows it has joined, to find the results that a change affects. In
  * `tasks JOIN hosts`, the two tables are the _sources_, and "task 7 with host 2" is a _match_, stored as a string of
- * both keys. This class updates the matches after a write: `keysToReread` picks the rows, and `refresh` rereads each.
+ * both keys. This class updates the matches after a write: `keysToReread` picks the rows, and `refreshAndListGroups` rereads each.
  */
 import type { TableKeys } from "../changed-keys.js";
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
@@ -47,7 +47,7 @@ export class MatchTracker<Query> {
    * Rereads and remembers the matches of one row. Returns the GROUP BY group of each old and each new match, so that
    * the caller can recompute those groups.
    */
-  refresh(source: Source<Query>, key: string): string[] {
+  refreshAndListGroups(source: Source<Query>, key: string): string[] {
     const oldMatches = new Set(source.matches.get(key));
     const newMatches = new Set(this.read(source, key));
     const groups = [...oldMatches, ...newMatches].map(groupOf);

@@ -67,16 +67,16 @@ export class QueryIndex<Query> {
   }
 
   /** Records that the query now uses the row with this key, so that it is told when the row stops matching. */
-  hold(use: TableUse<Query>, key: string): void {
+  watchRow(use: TableUse<Query>, key: string): void {
     if (use.equalities !== undefined) this.#indexOfTable(use.table).usesByRowKey.add(key, use);
   }
 
-  release(use: TableUse<Query>, key: string): void {
+  unwatchRow(use: TableUse<Query>, key: string): void {
     this.#indexOfTable(use.table).usesByRowKey.delete(key, use);
   }
 
   /** Returns the queries that a change of this row may affect. */
-  concernedBy(table: string, key: readonly SqlValue[]): Set<Query> {
+  queriesAffectedBy(table: string, key: readonly SqlValue[]): Set<Query> {
     const { unfiltered, usesByRowKey, probes } = this.#indexOfTable(table);
     const queries = new Set<Query>();
     for (const { query } of unfiltered) queries.add(query);

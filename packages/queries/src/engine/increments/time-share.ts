@@ -10,7 +10,7 @@ const FREE_PER_KEY_MS = 0.25;
 /** The part of the thread's time that a costly query may use in the long run. */
 const SHARE = 0.1;
 
-export class TimeShare {
+export class TimeBudget {
   readonly #sliceMs: number;
   #debtMs = 0;
   /** When `#debtMs` was last adjusted, which is the start or the end of an update. */

@@ -3,8 +3,8 @@
  * change without any row changing, so its clients would not be told. The date functions also check this themselves, but
  * only once a row makes SQLite call them.
  */
-import { inside, itemsOf, nameOf } from "@patina/database/threads";
-import { dependsOnTime, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
+import { tokensInParentheses, splitAtCommas, nameOf } from "@patina/database/threads";
+import { currentTimeError, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
 import type { ConstantOf } from "./equalities.js";
 import type { Tokens } from "./select-parts.js";
 
@@ -15,8 +15,9 @@ export function rejectCurrentTime(tokens: Tokens, constantOf: ConstantOf): void 
     const timePositions = TIME_ARGUMENTS.get(name); // Which of a date function's arguments are times.
     const isDateFunctionCall = timePositions !== undefined && tokens[at + 1]?.text === "(";
     if (!isDateFunctionCall) continue;
-    const callArguments = itemsOf(inside(tokens, at + 1));
-    if (timePositions.some((position) => isNow(callArguments[position], constantOf))) throw dependsOnTime(`${name}()`);
+    const callArguments = splitAtCommas(tokensInParentheses(tokens, at + 1));
+    if (timePositions.some((position) => isNow(callArguments[position], constantOf)))
+      throw currentTimeError(`${name}()`);
   }
 }
 

@@ -7,7 +7,7 @@
  * For example, `app = 'Shop' AND state IN ('a', 'b')` has the two buckets (shop, a) and (shop, b).
  */
 import type { SqlValue } from "@patina/base";
-import { inside, isWord, itemsOf, type Token } from "@patina/database/threads";
+import { tokensInParentheses, isWord, splitAtCommas, type Token } from "@patina/database/threads";
 import { columnOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
 
 /** A row can match the query only if its values in `columns`, passed to `bucketOf`, give one of `buckets`. */
@@ -89,8 +89,8 @@ function interpretationsOf(tokens: Tokens): { expression: Tokens; allowed: Token
     ];
   }
   // For IN, the right side must consist of one list and its two parentheses.
-  const list = inside(right, 0);
-  return list.length === right.length - 2 ? [{ expression: left, allowed: itemsOf(list) }] : [];
+  const list = tokensInParentheses(right, 0);
+  return list.length === right.length - 2 ? [{ expression: left, allowed: splitAtCommas(list) }] : [];
 }
 
 /**

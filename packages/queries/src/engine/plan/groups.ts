@@ -3,7 +3,7 @@
  * That is allowed only if computing a group alone gives the same row as running the full query. For example,
  * `group_concat` does not qualify, because its result depends on the order in which SQLite reads the rows.
  */
-import { inside, isWord, itemsOf, withoutParentheses } from "@patina/database/threads";
+import { tokensInParentheses, isWord, splitAtCommas, withoutParentheses } from "@patina/database/threads";
 import { columnOf, isNamed, type SelectParts, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
 
 /** Aggregates whose result does not depend on the order in which SQLite reads the rows. */
@@ -19,10 +19,10 @@ export function groupTermsOf(query: SelectParts, aggregates: readonly string[]):
   if ([...query.SELECT, ...query.GROUP].some((token) => isWord(token, "COLLATE"))) return undefined;
   if (query.sources.some(({ table }) => /\bCOLLATE\b/i.test(table.createSql))) return undefined;
 
-  const resultColumns = itemsOf(query.SELECT);
+  const resultColumns = splitAtCommas(query.SELECT);
   const selectsAllColumns = resultColumns.some((item) => item.at(-1)?.text === "*");
   if (selectsAllColumns) return undefined;
-  const terms = itemsOf(query.GROUP).map((term) => resolveTerm(withoutParentheses(term), resultColumns, query));
+  const terms = splitAtCommas(query.GROUP).map((term) => resolveTerm(withoutParentheses(term), resultColumns, query));
   if (!terms.every((term) => term !== undefined)) return undefined;
 
   // In `SELECT app, state FROM machines GROUP BY app`, SQLite takes `state` from any row of the group, and might choose
@@ -79,9 +79,10 @@ function columnsOutsideAggregates(tokens: Tokens, sources: readonly Source[]): S
   while (at < tokens.length) {
     const nextText = tokens[at + 1]?.text;
     if (nextText === "(") {
-      const argumentTokens = inside(tokens, at + 1);
+      const argumentTokens = tokensInParentheses(tokens, at + 1);
       // With several arguments, `min` and `max` are ordinary functions.
-      const isAggregate = isWord(tokens[at], "FILTER", ...ORDER_INDEPENDENT) && itemsOf(argumentTokens).length <= 1;
+      const isAggregate =
+        isWord(tokens[at], "FILTER", ...ORDER_INDEPENDENT) && splitAtCommas(argumentTokens).length <= 1;
       const callLength = argumentTokens.length + 3; // With the name and both parentheses.
       at += isAggregate ? callLength : 1;
     } else {

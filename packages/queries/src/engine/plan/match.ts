@@ -32,6 +32,6 @@ export function groupOf(match: string): string {
  * Whether a group's values may contain invalid UTF-8. Such text reaches JavaScript with replacement characters, so the
  * group could not be looked up in SQLite again.
  */
-export function isGarbled(group: string): boolean {
+export function mayHaveInvalidUtf8(group: string): boolean {
   return group.includes("\ufffd");
 }

@@ -8,14 +8,14 @@ import { AppError, messageOf, sizeOfValue, type SqlValue } from "@patina/base";
 import {
   assertReadStatement,
   COPIES_MAX,
-  copiesOf,
+  maxValueCopies,
   isWord,
   numberParameters,
   parseSchema,
   tokenize,
 } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
-import { bindParameters, textOf } from "../live-parameters.js";
+import { bindParameters, sqlWithRenamedParameters } from "../live-parameters.js";
 import type { QuerySpec } from "../query-spec.js";
 import { rejectCurrentTime } from "./current-time.js";
 import type { ConstantOf } from "./equalities.js";
@@ -91,7 +91,7 @@ function renameParameters(spec: QuerySpec, tokens: Tokens) {
   const parameters = numberParameters(tokens);
   const bound = bindParameters(parameters, spec.params);
   /** Turns any part of the query back into SQL, with the new names. */
-  const toSql = (tokenList: Tokens): string => textOf(spec.sql, tokenList, parameters);
+  const toSql = (tokenList: Tokens): string => sqlWithRenamedParameters(spec.sql, tokenList, parameters);
   /** The value of a parameter or a literal. Undefined for any other token. */
   const constantOf: ConstantOf = (token) =>
     token?.kind === "parameter" ? bound[`p${parameters.numberOf.get(token)}`] : literalValue(token);
@@ -117,7 +117,7 @@ function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
   if (parameterBytes > CHEAP_CHARS_MAX) return false;
   // Even a short query can build a huge value, by copying a column many times, as in `name || name || name`.
   const afterFirstKeyword = tokens.slice(1);
-  return copiesOf(afterFirstKeyword, stringConstant) <= COPIES_MAX;
+  return maxValueCopies(afterFirstKeyword, stringConstant) <= COPIES_MAX;
 }
 
 function selectTokens(sql: string): Tokens {

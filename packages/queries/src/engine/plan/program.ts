@@ -5,7 +5,7 @@
  */
 import { AppError, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { dependsOnTime } from "../sql-functions.js";
+import { currentTimeError } from "../sql-functions.js";
 
 export interface Program {
   /** Replicated tables, spelled as in the schema. */
@@ -54,7 +54,7 @@ export function readProgram(db: Database, sql: string, bound: Readonly<Record<st
 }
 
 function assertDeterministic(db: Database, name: string): void {
-  if (name.startsWith("current_")) throw dependsOnTime(name.toUpperCase());
+  if (name.startsWith("current_")) throw currentTimeError(name.toUpperCase());
   if (name.startsWith("sqlite_")) return; // The version and the build's options stay the same while the agent runs.
   const flags = db.prepare("SELECT flags FROM pragma_function_list WHERE name = ? AND type = 's'").pluck().all(name);
   if (flags.every((flag) => (Number(flag) & DETERMINISTIC) !== 0)) return;

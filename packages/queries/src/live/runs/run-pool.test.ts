@@ -21,7 +21,7 @@ test("a query that is closed while its process starts does not run, and leaves t
   let starts = 0;
   const onStart = (): void => {
     starts++;
-    queueMicrotask(() => pool.forget("first", closed));
+    queueMicrotask(() => pool.cancelAndForget("first", closed));
   };
   subscribe("child_process", onStart);
   onTestFinished(async () => {

@@ -106,7 +106,7 @@ export class RunPool {
    * Cancels the query's run by killing its process. A process that is still starting has not begun the run, and is kept
    * for the next query.
    */
-  forget(id: string, reason: AppError): void {
+  cancelAndForget(id: string, reason: AppError): void {
     const query = this.#queries.get(id);
     if (query === undefined) return;
     query.cancelReason = reason;

@@ -43,7 +43,7 @@ export class OtherAgents {
   unknownAgents: readonly string[] = [];
   /** Whether this agent started empty, and every `update` has shown the region running without it. False at first. */
   mustJoin = false;
-  /** Whether this agent started empty, and no `update` has yet ruled out that it must join an existing region. */
+  /** The value of `mayHaveToJoin`. */
   #isUnproven: boolean;
   readonly #rivalPublisher = new RivalPublisher();
   #undividedAtMs = -Infinity;
@@ -52,6 +52,7 @@ export class OtherAgents {
     this.#isUnproven = beganEmpty;
   }
 
+  /** Before the first `update`, this is true if the agent started empty. From then on, it equals `mustJoin`. */
   get mayHaveToJoin(): boolean {
     return this.#isUnproven;
   }

@@ -28,7 +28,7 @@ export function machineIdOf(row: MachineRow, { addressColumn }: EndpointRules): 
   return typeof address === "string" && address !== "" ? address : "(no id)";
 }
 
-/** Whether the row has all the values that `rules.only` requires. */
+/** Whether the row matches `rules.only` in all the columns that the row has. */
 export function isStartedRow(row: MachineRow, rules: EndpointRules): boolean {
   return firstUnmetColumn(row, rules) === undefined;
 }

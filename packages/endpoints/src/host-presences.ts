@@ -20,7 +20,7 @@ export class HostPresences {
   /** The silent hosts that are never doubted, such as a host that died an hour before this agent became isolated. */
   readonly definitelyDown: DownHosts;
   isolation: Isolation = { minoritySinceMs: undefined, roll: undefined };
-  /** Whether a later update may give another result even if no agent has changed. */
+  /** Whether a later update may differ even if no agent changes, because a timer runs out or a new roll arrives. */
   mayChangeWithTime = false;
   readonly #contacts = new Map<string, HostContact>();
 
@@ -68,7 +68,7 @@ export class HostPresences {
     if (previousPresence !== "silent") return true;
     // The host was already silent, and has lost its traffic. When most hosts really die at once, some fall silent
     // before this agent notices the minority, and their traffic must not return. So the host gets traffic again only if
-    // it is on the roll, or if no router responds in time.
+    // it is on the roll, or if no router responds in time, which suggests that this agent is the isolated one.
     if (roll !== undefined) return roll.nodes.includes(node);
     return nowMs - minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
   }

@@ -33,7 +33,7 @@ export class PushPull {
     const { exchangeAnywayMs, exchangeIntervalMs } = this.#config;
     if (rosterHash === this.#roster.hash) return;
     if (this.#outbox.hasRumours && now.monotonicMs - this.#lastExchangeMs < exchangeAnywayMs) return;
-    // `tryRateLimitedAction` is a rate limit, which allows each action once per peer and interval.
+    // Each peer has its own rate limit.
     if (!this.#roster.tryRateLimitedAction("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
     this.#lastExchangeMs = now.monotonicMs;
     this.#sendRoster(peer.address, [{ kind: "roster-request" }], now);

@@ -16,7 +16,7 @@ export interface ViewInputs extends Pick<Daemon, "nodeId" | "apiUrl" | "database
 export class DatabaseView implements RegionView {
   readonly #daemon: ViewInputs;
   readonly #appReader: AppReader;
-  /** How often the class of an app was read since the start. */
+  /** The number of calls to `classOf`, for the publisher's statistics. */
   examined = 0;
 
   constructor(daemon: ViewInputs) {
@@ -34,7 +34,7 @@ export class DatabaseView implements RegionView {
 
   /**
    * Whether this agent's replica is fit to publish from. An agent that cannot receive or save changes would freeze its
-   * region's part of the index, so it leaves publishing to the others.
+   * region's part of the index, so it normally leaves publishing to the others.
    */
   get hasSynced(): boolean {
     const { hasSynced, freshness, database } = this.#daemon;
@@ -91,7 +91,7 @@ export class DatabaseView implements RegionView {
     return this.#appReader.classOf(app);
   }
 
-  /** The latest timestamp of the app's rows, including deleted ones. */
+  /** The app's deleted rows count too. */
   latestTimestampOf(app: string): Hlc {
     return this.#appReader.highWater(app);
   }

@@ -57,7 +57,7 @@ export function explainApp(
   const machinesByRow = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
   const unhealthy = rows.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
-    // `explainIfUnhealthy` covers all other reasons, and returns undefined for a healthy machine.
+    // `explainIfUnhealthy` covers all other reasons.
     const why = unconfirmed.has(row) ? REASON_TEXTS.unconfirmed : explainIfUnhealthy(regionalState, row, endpointRules);
     return why === undefined ? [] : [{ row, why }];
   });
@@ -98,7 +98,7 @@ export function explainApp(
     advertised: border.advertised(app) ?? null,
     ...(whyUnpublishable === undefined ? {} : { problem: whyUnpublishable }),
     publishes: isPublishing,
-    doubts: rowsReportedWrong,
+    doubts: rowsReportedWrong, // How many of the region's index rows the routers have reported as wrong.
     // How reliable this agent's replica is.
     synced: hasSynced,
     peers: daemon.reachable().length,

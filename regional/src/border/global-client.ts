@@ -63,8 +63,7 @@ export class GlobalClient {
     const client = this.#client(to);
     const { revoked } = await client.call(API.heartbeat, { path: { region }, body });
     this.#options.onAccepted();
-    // `revoked` is a digest of the router's revoked hosts. If it differs here, the lists are exchanged in the
-    // background.
+    // `revoked` is a digest of the router's list of revoked hosts, to compare with this agent's list.
     void this.#options.revokedHosts.exchangeIfDifferent(client.url, revoked);
   }
 

@@ -39,7 +39,7 @@ export class FormerHosts {
     this.#cache.forget(worker);
   }
 
-  /** Returns the worker's waiting machines. There are none while the whole worker is down. */
+  /** Returns the machines that are waiting for the worker's new host. There are none while the whole worker is down. */
   leftBehindMachines(worker: string): readonly WaitingMachine[] {
     // Hosts never share a node id, so a name with only one node id cannot have a former host.
     const wasNameReused = this.#daemon.database.workers.nodesNamed(worker).length >= 2;
@@ -65,8 +65,8 @@ export class FormerHosts {
   }
 
   /**
-   * Returns the ids of the machines that came from other hosts with this agent's worker name. Unlike `leftBehindMachines`, this
-   * includes the machines of hosts that are still running.
+   * Returns the ids of the machines that came from other hosts with this agent's worker name. Unlike
+   * `leftBehindMachines`, this includes the machines of hosts that are still running.
    */
   idsFromOtherHosts(): string[] {
     const { database } = this.#daemon;

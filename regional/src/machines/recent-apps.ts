@@ -32,6 +32,7 @@ export class RecentApps {
     return this.#apps;
   }
 
+  /** Stores the app, or evicts it if it is too small to be worth caching. */
   storeAsMostRecent(app: string, cached: CachedApp, nowMs: number): void {
     this.#apps.delete(app);
     if (!cached.isWorthCaching) return;
@@ -65,7 +66,7 @@ export class RecentApps {
     this.#apps.clear();
   }
 
-  /** Returns whether the schema has changed since the last call. */
+  /** Returns whether the schema has changed since the last call, so that the caller can notify all subscribers. */
   takeSchemaChange(): boolean {
     this.clearIfSchemaChanged();
     const hasChanged = this.#hasSchemaChanged;

@@ -14,12 +14,12 @@ const member = z.object({ state: z.string(), meta: z.object({ api: z.string() })
 const membersDocument = z.object({ self: member, members: z.array(member) });
 const fleetDocument = z.object({ global: z.array(z.string()) });
 
-/** Returns, for each router that responds, the URLs of the routers that it knows to be running. */
+/** Returns, for each router that responds, the URLs of the routers that its gossip lists as alive or suspect. */
 export async function askRoutersForMembers(apis: readonly string[]): Promise<RouterAnswers> {
   const answers = new Map<string, string[]>();
   const asking = apis.map(async (api) => {
-    // Check that this is still a router. Its address may have been reassigned to a worker, whose members are not
-    // routers.
+    // The address may have been reassigned to a worker, whose members are not routers. So first request the index,
+    // which only a router serves.
     if ((await tryRequest(api, API.getIndex, z.object({}))) === undefined) return;
     const answer = await tryRequest(api, API.listMembers, membersDocument);
     if (answer === undefined) return;

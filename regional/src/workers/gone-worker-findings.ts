@@ -5,7 +5,11 @@
  * - `abandoned-rows` asks for a clean-up: the rows will stay until an operator deletes them.
  * - `hidden-machines` warns of a possible outage: the worker vanished unplanned, so its machines may still be running.
  *
- * An eviction only drops a worker's agent from the region's members. A removal also deletes the worker's rows.
+ * A worker can be gone in three ways:
+ *
+ * - An eviction ends its agent's membership of the region, and keeps its rows.
+ * - An operator's removal also deletes its rows.
+ * - An automatic removal, after a long absence, keeps its rows at first. The region deletes them in a later step.
  */
 import { MEMBERS_TABLE_NAME } from "@patina/database";
 import { absenceOf, WHOLE_REGION } from "@patina/endpoints";
@@ -35,7 +39,7 @@ export function watchAbandonedRows(
   const workersWithMachines = new WorkersWithMachines(daemon, availability);
   const needsOperator = (worker: string): boolean => {
     if (awaitsAutoDeletion(worker, daemon, workers, availability)) return false;
-    // An evicted worker keeps its rows. A removed worker should have none, so any remaining rows are leftovers.
+    // No deletion is pending, so any rows that an evicted or removed worker still has will stay.
     const whyNoTraffic = availability.exclusionOf(worker);
     return whyNoTraffic === "evicted" || whyNoTraffic === "removed";
   };
@@ -58,7 +62,8 @@ function awaitsAutoDeletion(
   const adminState = database.orders;
   const isAutoRemovalOn = adminState.of(WHOLE_REGION)["auto-remove"] !== undefined;
   if (!isAutoRemovalOn || !availability.isAutoRemoved(worker)) return false;
-  // Several hosts (nodes) may have had the worker's name. A node's `droppedIn` is set once its rows have been deleted.
+  // Several hosts (nodes) may have had the worker's name. The region tracks each host's automatic removal in an absence
+  // record, and sets the record's `droppedIn` when it deletes that host's rows.
   const areRowsDeleted = (node: string): boolean => absenceOf(adminState.of(worker), node)?.droppedIn !== undefined;
   return !workers.nodesOf(worker).every(areRowsDeleted);
 }

@@ -1,8 +1,8 @@
 /**
  * Counts the region's healthy, failing and unreachable machines, and finds its unhealthy apps (`hurt` in the API):
  * those that should be serving, but have no healthy machine. The results feed `patina status`, the dashboard and the
- * metrics. The region's coordinator counts continuously, and any other agent only while it is being asked. After one
- * round over all apps, only changed apps are recounted. The work is done in short time slices, so that it does not
+ * metrics. The region's coordinator counts continuously, and any other agent for ten minutes after a request. After
+ * one round over all apps, only changed apps are recounted. The work is done in short time slices, so that it does not
  * delay replication or lookups.
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -27,7 +27,7 @@ const ANSWER_WITHIN_MS = 400;
 const POLL_EVERY_MS = 10;
 
 export interface HealthWatch {
-  /** Brings the count up to date, starting one if necessary, and returns the unhealthy apps. */
+  /** Starts counting if necessary, waits up to `ANSWER_WITHIN_MS`, and returns the unhealthy apps found by then. */
   readonly countUnhealthy: () => Promise<UnhealthyApps>;
   /** Returns the unhealthy apps found so far, without waiting. Undefined unless this agent is the coordinator. */
   readonly knownUnhealthyApps: () => UnhealthyApps | undefined;
@@ -70,7 +70,7 @@ export function startHealthCensus(inputs: CensusInputs & { readonly isCoordinato
   });
 
   const coordinatorCensus = (): Census | undefined => (census !== undefined && isCoordinator() ? census : undefined);
-  reportChecks(daemon, coordinatorCensus);
+  registerMetricsAndFinding(daemon, coordinatorCensus);
   const countUnhealthy = async (): Promise<UnhealthyApps> => {
     const beganMs = monotonicMs();
     lastRequestMs = beganMs;
@@ -101,11 +101,8 @@ function forwardChanges({ daemon, availability }: CensusInputs, runningCensus: (
   });
 }
 
-/**
- * Registers the metrics and the finding `failing-apps`. Only the coordinator reports them, so that a sum over a
- * region's agents counts each machine once.
- */
-function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
+/** Only the coordinator reports these, so that a sum over a region's agents counts each machine once. */
+function registerMetricsAndFinding(daemon: Daemon, census: () => Census | undefined): void {
   addMachineGauges(daemon.metrics.registry, {
     machines: () => census()?.totals,
     failingApps: () => census()?.tally.failingApps().length ?? 0,

@@ -2,8 +2,8 @@
  * Decides the first line of `patina apps explain`, such as "web is degraded (fra does not answer). It still has 2
  * endpoints in iad." It compares two sources in the gathered facts:
  *
- * - `endpoints` and `verdict` are the result of an ordinary lookup, which is what clients see.
- * - `regions[].says` is each region's own report on the app, or null if the region did not respond.
+ * - `facts.endpoints` and `facts.verdict` are the result of an ordinary lookup, which is what clients see.
+ * - `facts.regions[].says` is each region's own report on the app, or null if the region did not respond.
  */
 import { printable } from "@patina/base";
 import { causeText, count } from "@patina/health";
@@ -26,7 +26,10 @@ export interface MachineFault {
 /** The maximum number of regions, causes or remedies to name in one list. */
 export const NAMED_MAX = 3;
 
-/** The first case that applies wins. `tag` is the value of `--tag`, by which the lookup was filtered. */
+/**
+ * The first case that applies wins. `disruptions` are the latest changes that deleted, stopped or redirected the app's
+ * endpoints. `tag` is the value of `--tag`, by which the lookup was filtered.
+ */
 export function judgeApp(
   facts: ExplainFacts,
   faults: readonly MachineFault[],

@@ -1,7 +1,7 @@
 /**
- * Rejects JSON that would take too much memory to parse, such as a request body of a million `[]`. `assertJsonWithinLimits`
- * scans the text once, before `JSON.parse` sees it. It skips strings, and counts punctuation: a colon is a key, a comma
- * is a further value, and an opening bracket or brace is a list or an object. It does not check the syntax.
+ * Rejects JSON that would take too much memory to parse, such as a request body of a million `[]`. The text is scanned
+ * once, before `JSON.parse` sees it. The scan skips strings, and counts punctuation: a colon is a key, a comma is a
+ * further value, and an opening bracket or brace is a list or an object. It does not check the syntax.
  */
 import { AppError } from "@patina/base";
 
@@ -9,8 +9,8 @@ import { AppError } from "@patina/base";
 export const JSON_DEPTH_MAX = 1000;
 
 /**
- * The most lists and objects in one text, and also the most numbers that are kept as text. Each can take a hundred
- * bytes of memory for only two or three bytes of text.
+ * The most lists and objects in one text. Each can take a hundred bytes of memory for only two or three bytes of text.
+ * The parser, in another file, applies the same limit to the numbers whose exact digits it has to preserve.
  */
 export const PARTS_MAX = 500_000;
 /** The most keys in one object. They take far more memory than the same number of keys in many small objects. */

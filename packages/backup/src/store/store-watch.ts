@@ -49,7 +49,7 @@ export class StoreWatch {
     this.#shortPauseMs = RECHECK_PAUSE_MS;
   }
 
-  /** The message for `patina status`, or undefined if all is well. */
+  /** The message for `patina status` if the store is damaged, or does not match the fleet or the key. */
   get fault(): string | undefined {
     return this.#fault;
   }
@@ -60,7 +60,7 @@ export class StoreWatch {
     this.#shortPauseMs = NOT_SHORTENED;
     const checkNumber = ++this.#latestCheckNumber;
     try {
-      // `keepKey` throws if the store can no longer be opened, and otherwise renews the key records.
+      // This call throws if the store can no longer be opened, and otherwise renews the key records.
       const { written, damaged, isRepair } = (await this.#objects.maintainKeyRecords()) ?? {};
       // Checks can overlap. If a newer check has started, this older success must not clear the newer check's fault.
       if (checkNumber === this.#latestCheckNumber) this.#fault = undefined;

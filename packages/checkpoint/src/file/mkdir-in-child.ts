@@ -1,5 +1,5 @@
 /**
- * Several Unix users may share a directory of checkpoints, so a new folder in it needs a particular owner and mode.
+ * Several Unix users may share a folder of checkpoints, so a new folder in it needs a particular owner and mode.
  * This file runs `mkdir` in a child process that already has the right user and umask. The folder then never has the
  * wrong permissions, even after a crash or for a concurrent writer.
  *

@@ -137,7 +137,7 @@ export class Extractor {
     // Reuse the original change if none of its rows has been overwritten, which the equal row counts show.
     if (change !== undefined && bodyRowCount(change.body) === rows.length) return change;
     // The change normally gets the timestamp of its latest row. But a writer may have backdated the rows to before the
-    // last restore, and peers reject such old changes. `timestampPassingFence` then returns the earliest timestamp that peers accept.
+    // last restore, and peers reject such old changes. The change then gets the earliest timestamp that peers accept.
     const hlc = this.#restoreFence.timestampPassingFence(originIndex, rows);
     return { origin, version, hlc, body: encodeBody(rows, hlc) };
   }

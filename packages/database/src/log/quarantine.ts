@@ -4,7 +4,7 @@
  * schema may accept it.
  *
  *   apply fails ─► quarantined ─┬─► retried after a schema change or on request ─► applied
- *                               ├─► later versions overwrite all its rows ─► dropped
+ *                               ├─► later versions overwrite all its rows ─► discarded automatically
  *                               └─► discarded on request ─► still counts as received, but has no rows
  *
  * A change is one transaction: its writer (`origin`), sequence number (`version`), timestamp (`hlc`) and encoded rows
@@ -26,7 +26,7 @@ export interface QuarantinedChange {
   readonly bytes: number;
 }
 
-/** Where a page ended. The next page begins after it. */
+/** Identifies one change. As a cursor, it is the last change of a page, after which the next page begins. */
 export interface QuarantineCursor {
   readonly origin: OriginId;
   readonly version: number;
@@ -68,7 +68,7 @@ export class Quarantine implements Mirror {
     this.#bodySize = db.prepare("SELECT length(body) FROM _patina_quarantine WHERE origin = ? AND version = ?").pluck();
   }
 
-  /** Adds a change. Call it inside the transaction that records the version as held. `origin` is the local index. */
+  /** Adds a change. Call it inside the transaction that records it as received. `origin` is the local index. */
   put(origin: number, { version, hlc, body }: Change, reason: string): void {
     this.discardByIndex(origin, version);
     const { count, bytes } = this.#currentSize();
@@ -115,7 +115,7 @@ export class Quarantine implements Mirror {
     this.#size = undefined;
   }
 
-  /** Called before each commit. There is nothing to flush, because `put` and `discardByIndex` write to the table directly. */
+  /** Called before each commit. There is nothing to flush, because every method writes to the table directly. */
   flush(): void {}
 
   #currentSize(): { readonly count: number; readonly bytes: number } {

@@ -25,8 +25,8 @@ import { migrateTable } from "./migrate-table.js";
 const MIGRATED_DROPS = "past";
 
 /**
- * Migrates in one transaction, so either the whole schema is adopted or nothing changes. The caller must first remove
- * the triggers that capture users' writes, since a renamed column would break them.
+ * Creates any missing system tables, and then adopts the schema in one transaction: either wholly or not at all. The
+ * caller must first remove the triggers that capture users' writes, since a renamed column would break them.
  */
 export function migrate(db: Database, schema: Schema, unknownData: UnknownData): void {
   const missingSystemTables = SYSTEM_TABLES.filter((table) => !tableExists(db, table));

@@ -1,6 +1,6 @@
 /**
  * Keeps the records by which Patina reports that two workers have competed for a row. A row's owner is the only worker
- * that may write it, and the row's `epoch` counts its changes of owner. Suppose that worker A is cut off from the
+ * that may write it, and the row's `epoch` counts its changes of owner. Suppose that worker A is isolated from the
  * region, and worker B takes over one of its rows. Two kinds of conflict can follow, which go into `conflictLog`:
  *
  * - A keeps writing the row. These writes lose to B, who never saw them, and are called `fenced`.
@@ -9,8 +9,8 @@
  * To detect them, a mark is stored beside the row. It has the timestamp of the last write that B had seen (`cut`), and
  * for a deleted row also the last owner.
  *
- * A local write calls `authorize` and then `noteWritten`. A replicated row calls `recordConflict` if it conflicts with the
- * local state, and `noteMerged` if it wins.
+ * A local write calls `authorize` and then `noteWritten`. A replicated row calls `recordConflict` if it conflicts with
+ * the local state, and `noteMerged` if it wins.
  */
 import type { ContestedRow, FencedWrite, Ownership, OwnershipConflict, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";

@@ -16,7 +16,10 @@ const DATACENTERS_WITHIN_MS = 1000;
 const DATACENTERS = "/v1/catalog/datacenters";
 const ADVICE = "For other regions, the routers must be of this release, and have the section [consul]";
 
-/** `request` is a path with its query. Returns a router's response, or undefined if the worker should respond. */
+/**
+ * `request` is a path with its query. Returns a router's response, or status 500 if forwarding a request about another
+ * region fails. Returns undefined if the worker should respond from its own catalog.
+ */
 export async function forwardToRoutersIfNeeded(
   routers: readonly string[],
   ownRegion: string,
@@ -29,7 +32,7 @@ export async function forwardToRoutersIfNeeded(
   if (routers.length === 0 || !(isOtherRegion || pathname === DATACENTERS)) return undefined;
   const otherRegionTimeoutMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
   const timeoutMs = isOtherRegion ? otherRegionTimeoutMs : DATACENTERS_WITHIN_MS;
-  searchParams.set("dc", dc); // A router of 0.4.0 ignores `datacenter`.
+  searchParams.set("dc", dc); // The client may have used the alias `?datacenter=`, which 0.4.0 routers ignore.
   const query = { request: `${pathname}?${searchParams.toString()}` };
   try {
     const answer = await new PatinaClient(routers).call(API.relayConsul, { query, signal, timeoutMs });

@@ -1,6 +1,7 @@
 /**
  * Chooses the machines for a weighted SRV response, and computes each one's share of the traffic. If several regions
  * split the traffic, `seats` gives their relative shares: with `[3, 1]`, the first region gets three quarters.
+ * Otherwise, `seats` is undefined, and each region has its own SRV priority, so clients use one region at a time.
  */
 import type { SrvRecord } from "./records.js";
 import { interleave } from "./selection.js";

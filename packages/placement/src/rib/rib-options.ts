@@ -13,7 +13,7 @@ import type { Switches } from "./switches.js";
 /** A row such as "iad runs shop", not yet validated. iad sets its timestamp. `origin` is the database that wrote it. */
 export type StoredPlacement = PlacementRow & { readonly origin: SqlValue };
 
-/** An unchecked heartbeat row. `epoch` and `hlc` together are its timestamp. */
+/** A heartbeat row, not yet validated. `epoch` and `hlc` together are its timestamp. */
 export type StoredRegion = RegionRow & {
   readonly epoch: SqlValue;
   readonly hlc: SqlValue;
@@ -21,8 +21,8 @@ export type StoredRegion = RegionRow & {
 };
 
 /**
- * A pagination cursor, to be passed back unchanged to the `RibRows` that returned it. `name` is the page's last app.
- * SQLite allows any type in a column, so in a damaged row the name may not be text.
+ * A pagination cursor, to be passed back unchanged to the `RibRows` that returned it. `name` has the bytes of the
+ * page's last app name. `isText` says whether SQLite stores those bytes as text, since a damaged row may have a blob.
  */
 export interface PageEnd {
   readonly name: SqlValue;
@@ -35,7 +35,7 @@ export interface PlacementsPage {
   readonly next: PageEnd | undefined;
 }
 
-/** The global tier's tables at this agent. */
+/** Reads the two tables from this router's database. */
 export interface RibRows {
   /** The rows of one app, ordered by region. */
   placements(app: string): readonly StoredPlacement[];

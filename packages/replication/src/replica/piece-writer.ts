@@ -57,7 +57,7 @@ export class PieceWriter {
   #versionsThatMayUndoDeletions(progress: MergeProgress): Heads {
     const { deletions } = this.#database;
     const deletionsPurgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
-    const deletionsPurgedHere = deletions.latestPurgedVersions(); // The latest of each origin: version 8 in the example.
+    const deletionsPurgedHere = deletions.latestPurgedVersions(); // Version 8 in the example.
     // The peer has missed the deletion if it neither holds version 8 nor has purged that far itself.
     const hasPeerMissedDeletions = hasMissedPurgedDeletions(
       progress.senderHoldings,
@@ -65,7 +65,7 @@ export class PieceWriter {
       deletionsPurgedHere,
     );
     // The purge left no trace that version 3 was the one that wrote the row. So return every version that this replica
-    // held when it purged (`versionsHeldAtPurge`).
+    // held when it purged.
     return hasPeerMissedDeletions ? deletions.versionsHeldAtPurge() : new Map();
   }
 

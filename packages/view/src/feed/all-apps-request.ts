@@ -24,13 +24,14 @@ export class AllAppsRequest {
     this.#disconnect = disconnect;
   }
 
-  /** Starts or cancels the subscription. */
+  /** Starts or cancels the subscription. If fetching the names fails, the subscriber is disconnected. */
   handle(wantsAllApps: boolean): void {
     const request = ++this.#latestRequest;
     const isStillWanted = (): boolean => request === this.#latestRequest;
     this.#outbox.setWantsAllApps(wantsAllApps);
     if (!wantsAllApps) return;
-    // There is no list of apps on a router, or on an agent that is still catching up with its region.
+    // There is no list of apps on a router, or on an agent that is still catching up with its region. In that case,
+    // the subscription is recorded, but this call sends no list.
     const allApps = this.#context.options.source.apps?.();
     allApps?.then(
       (apps) => {

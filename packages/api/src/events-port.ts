@@ -6,7 +6,10 @@
 import type { Answer, Api } from "@patina/contract";
 import type { AdmittedRequest } from "./access/lease.js";
 
-/** Who requested an action. A caller without a name is recorded as anonymous. */
+/**
+ * Who requested an action. A caller without a name is recorded as anonymous. `operation` is a label that a CLI command
+ * puts on all its writes, so that they appear as one event.
+ */
 export interface Actor extends Pick<AdmittedRequest, "from" | "operation"> {
   readonly caller?: { readonly name: string | undefined };
 }
@@ -47,7 +50,7 @@ export interface EventsPort {
   recordDone(actor: Actor, action: RecordedAction, detail?: string): Promise<void>;
   /**
    * Records an action on a number of rows. A caller's similar requests within a minute are added up in one event, even
-   * if they name no operation. Never throws.
+   * if they have no `operation` label. Never throws.
    */
   recordRowCount(actor: Actor, action: RecordedAction, rows: number): Promise<void>;
 }

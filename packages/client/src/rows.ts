@@ -17,7 +17,7 @@ export type LiveEvent =
         rank?: number,
       ];
     }
-  /** Marks a point at which no transaction is half applied. */
+  /** Marks a point at which no transaction is half applied. `take` ignores it; the caller yields the rows there. */
   | { readonly mark: true }
   | { readonly error: string; readonly code?: string; readonly hint?: string };
 

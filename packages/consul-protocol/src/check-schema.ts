@@ -29,7 +29,7 @@ const duration = z
 const count = z.number().int().min(0).optional();
 const hasPort = (text: string): boolean => parseAddress(text)?.port !== undefined;
 
-/** The keys are in lower case and have no underscores, because `normalizeAndValidate` normalises a definition's keys first. */
+/** `normalizeAndValidate` first converts a definition's keys to lower case, and removes their underscores. */
 const schema = z.object({
   checkid: z.string().optional(),
   id: z.string().optional(),

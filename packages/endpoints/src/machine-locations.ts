@@ -16,7 +16,7 @@ export interface LocatedMachine {
   readonly hosts: DownWorkers | undefined;
 }
 
-/** Lists every machine exactly once, with the region in which it counts. The regions' order is kept. */
+/** Lists each machine with its region: first the regions' own rows, in order, and then rows copied from notes. */
 export function locateMachines(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
   const notesById = groupNotesById(regions);
   const machines: LocatedMachine[] = [];

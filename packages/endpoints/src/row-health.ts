@@ -71,7 +71,10 @@ export function rowOutOfServiceReason(
   return assessRow(row, region.hosts, region.out, rules).reason;
 }
 
-/** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */
+/**
+ * Explains in words why a row is not a healthy endpoint, or returns undefined if it is one. Unlike `healthOfRow`, this
+ * also reports a machine that was stopped on purpose, or that has no address.
+ */
 export function explainIfUnhealthy(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
   // The rules list the column values that a started machine must have, such as `state = started`.
@@ -95,7 +98,7 @@ export function healthOfRow(
 ): Cause | "passing" | undefined {
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
   if (!isStartedRow(row, rules)) {
-    // A registrar marks a machine as stopped if it fails a check or is in maintenance. Only the former is trouble.
+    // A registrar marks a machine as stopped if it fails a check or is in maintenance. Only the former is a fault.
     const wasStoppedByCheck = isFailing(failedCheckOutput(id, region.out, row));
     if (!wasStoppedByCheck) return undefined;
     return reason ?? "failed-check";

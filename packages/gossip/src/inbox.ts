@@ -83,12 +83,14 @@ export class Inbox {
     this.#pool.addEmpties(this.#bufferFor(origin), versions, next);
   }
 
-  /** The buffered versions of an origin. */
   bufferedVersions(origin: OriginId): Ranges {
     return this.#pool.buffers.get(origin)?.versions ?? Ranges.empty;
   }
 
-  /** Discards the buffered versions of some origins, for example because their writer may have lost those versions. */
+  /**
+   * Discards the buffered versions of some origins, except for `versionsToKeep`. For example, their writer may have
+   * lost those versions. They are not counted in `droppedCount`.
+   */
   drop(shouldDrop: (origin: OriginId) => boolean, versionsToKeep: (origin: OriginId) => Ranges): void {
     for (const [origin, buffer] of this.#pool.buffers) {
       if (shouldDrop(origin)) this.#pool.update(buffer, () => buffer.keep(versionsToKeep(origin)));

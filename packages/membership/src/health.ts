@@ -78,7 +78,7 @@ export class LocalHealth {
     this.#worsenBy(1);
   }
 
-  /** Whether this node may accuse an unresponsive member now. A result of true is recorded as an accusation. */
+  /** Returns false if this node must not accuse a member now, because it is isolated and has recently accused one. */
   tryRecordAccusation(nowMs: number): boolean {
     if (this.isIsolated && nowMs - this.#accusedMs < this.#config.isolatedAccusationMs) return false;
     this.#accusedMs = nowMs;

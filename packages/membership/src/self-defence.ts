@@ -28,7 +28,7 @@ export class SelfDefence {
       // A later start that is still alive must be a clone, and no record from this process could override it.
       if (!isGone(claim)) return false;
       // That start has died or left, so this process's number is too low, as after a start from an old disk with a
-      // clock that was set back. The others ignore it, so `requestRestartAbove` asks for a restart with a higher number.
+      // clock that was set back. The other members ignore this process until it restarts with a higher number.
       this.#outbox.requestRestartAbove(claim.boot);
       return true;
     }

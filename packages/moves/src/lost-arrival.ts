@@ -46,6 +46,7 @@ export function planArrivalRecovery(survey: Survey, source: PlaceWithNote): Sett
 
 /** Plans a step that writes the row and the note in fra. The step fails if fra's state has changed meanwhile. */
 function restoreRowAndNote(destination: MachineAt, source: PlaceWithNote, row: MachineRow): SettlementPlan {
+  // `copied` records that the row came from iad's copy, and so lacks any changes made after the move.
   const copiedAtMs = destination.nowMs ?? 0;
   const note = { ...arrivalNote(source), copied: copiedAtMs };
   return step({ ...commonStepFields(destination, appOfNote(source)), kind: "arrive", row, note });

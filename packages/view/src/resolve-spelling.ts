@@ -6,7 +6,7 @@ import { appNamed as chooseSpelling } from "@patina/placement";
 import type { AppSnapshot, DetailLevel } from "./app-snapshot.js";
 
 interface AppCache {
-  /** Returns what is known of the app now, and subscribes to it. `need` says how much detail is wanted. */
+  /** Returns what is known of the app now, without waiting. `need` says how much detail is wanted. */
   subscribeAndRead(app: string, need: DetailLevel): AppSnapshot;
   isSubscribed(app: string): boolean;
 }

@@ -207,7 +207,7 @@ export class PublisherDriver {
   }
 
   /**
-   * Returns a fallback class, for when the SQL that computes the app's class fails. An agent that tracks every app's
+   * Returns the class to use if the SQL that computes the app's class fails. An agent that tracks every app's
    * class returns the last class that it computed. Other agents remember no class, and assume `standby` so that they
    * still list the app's machines.
    */
@@ -245,9 +245,7 @@ export class PublisherDriver {
     return held;
   }
 
-  /**
-   * Explains why an existing app's name cannot be published. Undefined if the name is valid, or the app does not exist.
-   */
+  /** Returns undefined if the app's name is valid, or the app does not exist. */
   whyUnpublishable(app: string): string | undefined {
     const problem = appNameProblem(app);
     return problem !== undefined && this.#hasApp(app) ? problem : undefined;

@@ -30,7 +30,7 @@ const LOGGED_MAX = 100;
 export class Workers {
   readonly #daemon: Inputs;
   readonly #routerReports: Pick<RouterReports, "recentlySeenAgents">;
-  /** Remembers across restarts which nodes are certainly down. */
+  /** Remembers across restarts which nodes are definitely down. */
   readonly #savedDownNodes: SavedDownNodes;
   /** Decides each node's state from the facts about its agent. */
   readonly #health: WorkerHealth;
@@ -95,13 +95,13 @@ export class Workers {
       for (const listener of this.#cutOffListeners) listener();
   }
 
-  /** Returns the workers that are down. Also saves the nodes that are certainly down, if that list has changed. */
+  /** Returns the workers that are down. Also saves the nodes that are definitely down, if that list has changed. */
   #findDownWorkers(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
-    const certainlyDownBefore = this.#health.definitelyDownNodes;
+    const definitelyDownBefore = this.#health.definitelyDownNodes;
     const agentsHeardByRouters = () => this.#routerReports.recentlySeenAgents();
     const down = this.#health.evaluate(agents, nowMs, agentsHeardByRouters);
-    const certainlyDown = this.#health.definitelyDownNodes;
-    if (!isDeepStrictEqual(certainlyDownBefore, certainlyDown)) this.#savedDownNodes.save(certainlyDown);
+    const definitelyDown = this.#health.definitelyDownNodes;
+    if (!isDeepStrictEqual(definitelyDownBefore, definitelyDown)) this.#savedDownNodes.save(definitelyDown);
     return down;
   }
 
@@ -121,7 +121,7 @@ export class Workers {
     return this.#results.withAbsentHosts;
   }
 
-  /** Returns the details of the node's absence, or undefined if the node is not absent. */
+  /** Returns when this agent lost contact with the node, or undefined if the node is not absent. */
   absenceOf(node: string): NodeAbsence | undefined {
     return this.#health.absenceOf(node);
   }

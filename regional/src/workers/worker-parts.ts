@@ -78,7 +78,10 @@ export class WorkerTracking {
     this.#tickLeases();
   }
 
-  /** An expiry is normally a replicated row. One that could not be written, as on a full disk, is passed on here. */
+  /**
+   * Expires overdue leases. `availability` normally learns of an expiry from a replicated row. If that row cannot be
+   * written, as on a full disk, this method tells `availability` directly.
+   */
   #tickLeases(): void {
     const unwrittenExpiries = this.registrars.tick();
     this.availability.setUnwrittenExpiries(unwrittenExpiries);

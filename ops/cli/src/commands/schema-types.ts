@@ -1,6 +1,6 @@
 /**
- * Implements `patina schema show --types`, which prints a region's tables as a TypeScript type. Users pass that type to
- * the client library's `connect<Schema>()` to get typed rows.
+ * Prints a region's tables as a TypeScript type, for `patina schema show --types` and for the hidden command
+ * `patina schema types`. Users pass that type to the client library's `connect<Schema>()` to get typed rows.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";

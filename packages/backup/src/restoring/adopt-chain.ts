@@ -14,7 +14,7 @@ import {
 import { adoptImage } from "@patina/database";
 
 /**
- * An operator's restore starts a new numbered "generation" of the cluster. If `opened` has the record of one, the
+ * An operator's restore starts a new numbered "generation" of the cluster. If `newGeneration` is given, the
  * database joins it. Otherwise, as for a host that has merely lost its disk, it keeps the backup's generation.
  *
  * A `scrubbed` base had every row hashed when it was taken, so only a test restore (`isTest`) does that again.
@@ -25,7 +25,7 @@ export function applyAndVerifyChain(
   imagePath: string,
   chain: readonly Manifest[],
   deltas: readonly FetchedDelta[],
-  opened: GenerationRecord | undefined,
+  newGeneration: GenerationRecord | undefined,
   isTest = false,
 ): void {
   const [base] = chain;
@@ -36,8 +36,8 @@ export function applyAndVerifyChain(
       digest: base.digest,
       isScrubbed: base.scrubbed === true && !isTest,
       deltas: deltas.map(({ path, manifest: { digest, schema } }) => ({ path, digest, schemaSql: schema.sql })),
-      generation: opened?.generation ?? base.generation,
-      ...(opened === undefined ? {} : { floor: BigInt(opened.floor) }),
+      generation: newGeneration?.generation ?? base.generation,
+      ...(newGeneration === undefined ? {} : { floor: BigInt(newGeneration.floor) }),
     });
   } catch (thrown) {
     // A damage error's `part` is a position in the chain: 0 for the base, 1 for the first delta, and so on.

@@ -9,7 +9,7 @@ import { startAlarm } from "./alarm.js";
 export interface SchedulerOptions {
   /** Whether this agent's replica has caught up and is complete. While it is not, the other members do the work. */
   readonly isReady: () => boolean;
-  /** Called at every tick, even while both queues are busy. */
+  /** Called at every tick at which the agent is ready, even while both queues are busy. */
   readonly onTick: () => void;
   readonly takeDelta: () => Promise<void>;
   /** The slow jobs, which run one after the other. */

@@ -21,7 +21,7 @@ export interface PublishedHeartbeat {
   readonly by: string;
 }
 
-/** The interval between checks doubles with each position in the order, up to this position. */
+/** The interval between checks doubles with each place in the order, up to this place. */
 const RAREST_PLACE = 6;
 /** The time of the next check while this agent makes no checks. */
 const NOT_WATCHING = Infinity;
@@ -46,7 +46,7 @@ export class PublisherFailover {
     return this.#isStandingIn;
   }
 
-  /** True from the first old heartbeat on: this agent may soon have to publish. */
+  /** True from the first old heartbeat on, so that the caller can prepare the list of apps to publish. */
   get mayHaveToStandIn(): boolean {
     return this.#isStandingIn || this.#wasHeartbeatOld;
   }
@@ -74,7 +74,7 @@ export class PublisherFailover {
 
   /**
    * Advances the schedule of checks, which the first call starts, and returns true if the caller must check now.
-   * `place` is this agent's position in the order: place 1 checks every 2 heartbeats, place 2 every 4, and so on.
+   * The agent at place 1 in the order checks every 2 heartbeats, the agent at place 2 every 4, and so on.
    */
   takeDueCheck(place: number, { monotonicMs }: Now): boolean {
     const everyMs = this.#config.heartbeatMs * 2 ** Math.min(place, RAREST_PLACE);

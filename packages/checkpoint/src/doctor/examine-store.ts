@@ -29,7 +29,7 @@ export interface ExamineStore {
   readonly nonce: string;
 }
 
-/** Runs all tests, and returns failures as results. It throws only if the store cannot even report its time. */
+/** Runs the tests ("probes"), and returns the store's errors as results. Throws if it cannot read the store's time. */
 export async function examineStore(objects: ObjectStore, { wallMs, nonce }: ExamineStore): Promise<Examination> {
   const folder = `doctor/${nonce}/`;
   const probes = [await probeClock(objects, wallMs)];

@@ -25,7 +25,6 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
     if (!canBeParent(oldest.parent, oldest) || chain.length > CHAIN_MAX) {
       const expected = "an earlier parent";
       const error = damageError(damaged(manifestKey(cluster, oldest.id), expected, oldest.parent));
-      // `attributeDamageTo` labels the error with the checkpoint that is at fault.
       throw attributeDamageTo(oldest.id, error);
     }
     oldest = await readParent(objects, cluster, oldest.parent, oldest.id);

@@ -1,7 +1,8 @@
 /**
  * Decides whether a restore can skip a damaged checkpoint without counting that as data loss. This matters because a
  * starting agent never accepts data loss on its own, and would wait for an operator. A checkpoint is superseded if a
- * restorable one has the same writes, or builds on a later base (full checkpoint).
+ * restorable one has its writes, or builds on a later base (full checkpoint). If even its manifest is unreadable, its
+ * writes are unknown, and any later restorable checkpoint supersedes it.
  */
 import { hasAllWritesOf } from "./version-vectors.js";
 import type { Manifest } from "./manifest.js";
@@ -9,24 +10,23 @@ import type { Manifest } from "./manifest.js";
 type State = Pick<Manifest, "takenAtMs" | "holdings" | "digest">;
 
 /**
- * `leftOut` is the damaged checkpoint, of which only the date is known if its manifest is unreadable. Each chain in
- * `restored` is a base followed by its deltas.
+ * If the manifest is unreadable, `damaged` has only a date, and lacks `holdings` (the list of its writes). Each chain
+ * in `restored` is a base followed by its deltas.
  *
  * A later base supersedes the checkpoint even if it lacks some of its writes. The region has continued without those
  * writes, and no restore could bring them back.
  */
 export function isSuperseded(
-  leftOut: State | Pick<State, "takenAtMs">,
+  damaged: State | Pick<State, "takenAtMs">,
   restored: readonly (readonly State[])[],
 ): boolean {
   return restored.some((chain) => {
     const base = chain[0];
     const tip = chain.at(-1);
     if (base === undefined || tip === undefined) return false;
-    // The writes of an unreadable manifest are unknown, so any later checkpoint supersedes it.
-    if (!("holdings" in leftOut)) return tip.takenAtMs > leftOut.takenAtMs;
-    if (base.takenAtMs > leftOut.takenAtMs) return true;
-    // Equal digests mean identical rows. `hasAllWritesOf` checks whether the tip has every write of the damaged checkpoint.
-    return tip.digest === leftOut.digest || hasAllWritesOf(tip, leftOut);
+    if (!("holdings" in damaged)) return tip.takenAtMs > damaged.takenAtMs;
+    if (base.takenAtMs > damaged.takenAtMs) return true;
+    // Equal digests mean identical rows.
+    return tip.digest === damaged.digest || hasAllWritesOf(tip, damaged);
   });
 }

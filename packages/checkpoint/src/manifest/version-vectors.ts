@@ -3,14 +3,13 @@
  *
  * Each origin (an agent's database) numbers its transactions, and those numbers are called versions. A checkpoint's
  * `holdings` are its version vector. For example, `{ a: "1-9", b: "1-3" }` includes `{ a: "1-5" }`, but not
- * `{ b: "1-4" }`. A state that no other state includes is called a tip.
+ * `{ b: "1-4" }`. A state (a checkpoint's content) that no other state includes is called a tip.
  */
 import { Ranges } from "@patina/base";
 import type { Manifest } from "./manifest.js";
 
 type WithHoldings = Pick<Manifest, "holdings">;
 
-/** Whether `whole` holds every version of `part`. */
 export function hasAllWritesOf(whole: WithHoldings, part: WithHoldings): boolean {
   return Object.entries(part.holdings).every(([origin, versions]) => {
     const versionsInWhole = whole.holdings[origin] ?? "";

@@ -40,8 +40,8 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
     const message = `an extension of the token ${id} needs the signature of an operator's certificate`;
     throw new AppError("right-missing", message, { hint: SIGNING_HINT, details: { right: "operate" } });
   }
-  // Verify the signature: `signers` is empty unless it is valid. `expiryAfterExtension` would skip an extension that merely equals
-  // the current expiry, so 0 is passed as that expiry.
+  // Verify the signature: `signers` is empty unless it is valid. `expiryAfterExtension` would skip an extension that
+  // merely equals the current expiry, so 0 is passed as that expiry.
   const { signers } = expiryAfterExtension(id, 0, extension, needsSignature, rules);
   if (signers.length > 0 && !signers.some(rules.isRevoked)) return extension;
   throw new AppError("bad-request", "the extension's signature is not that of a valid operator", {

@@ -124,8 +124,9 @@ function onTimer(timer: MembershipTimer): void {
 
 function checkMainThread(): void {
   const nowMs = systemNow().monotonicMs;
-  const { heartbeatOverdueMs: sinceHeartbeatMs } = blackBox;
-  const { lagMs, isWedged } = watchdog.round(nowMs, sinceHeartbeatMs);
+  const { heartbeatOverdueMs } = blackBox;
+  // `lagMs` is the part of that delay which the watchdog blames on the main thread.
+  const { lagMs, isWedged } = watchdog.round(nowMs, heartbeatOverdueMs);
   step({ kind: "lag", lagMs });
   postStatusIfChanged();
   if (!isWedged) return;

@@ -45,7 +45,7 @@ export class WinnerWriter {
     const newHash = isDeletion ? 0n : rowHash(row.table, row.key, stamp, encodedValues);
     const metadata = { epoch: stamp.epoch, hlc: stamp.hlc, origin: writer, version: stamp.version, hash: newHash };
 
-    // If the local schema lacks the table, `storeAsUnknownRow` keeps the row as an "unknown row", which queries do not see.
+    // If the local schema lacks the table, the row is kept as an "unknown row", which queries do not see.
     let visible: ChangedRow | undefined;
     if (localTable === undefined) storeAsUnknownRow(this.#parts, incoming, local, metadata);
     else visible = storeInTable(this.#parts, localTable, incoming, local, metadata);

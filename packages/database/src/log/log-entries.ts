@@ -32,7 +32,7 @@ export function writeEntries(
   }
 }
 
-/** The end of the entry that begins at key `start`. An entry has at least one key. */
+/** The end of the entry that begins at key `start`. It has at least one key; each costs 1 byte for its length. */
 function entryEnd(keys: readonly LoggedKey[], start: number): number {
   let bytes = 0;
   let end = start;

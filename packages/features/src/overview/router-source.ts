@@ -15,6 +15,7 @@ export function routerSource({ rib, regions, agents, index }: GlobalContext, own
     agents,
     index,
     map: rib.fib,
+    // The regions whose apps are in `map`.
     indexedRegions: () => regions().filter((region) => rib.regions.has(region)),
     knownStateOf(region) {
       const state = rib.regions.get(region);

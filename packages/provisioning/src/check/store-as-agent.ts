@@ -45,7 +45,7 @@ export async function checkStoreAsAgent(
   const stopActingAsAgent = actAs(credentials);
   const isJoining = purpose !== "check";
   const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
-  const canJoinFromSeed = await isAnyRunning(seeds);
+  const canCopyFromSeed = await isAnyRunning(seeds);
 
   // The check compares the store's owner with this fleet's identity, to detect another fleet's backups. The identity is
   // the fleet's CAs, or "plaintext" without TLS. If the certificate is unreadable, the identity is unknown.
@@ -54,13 +54,13 @@ export async function checkStoreAsAgent(
 
   const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
   // With `bootstrap`, an agent that has neither a database nor a running seed restores its data from the store.
-  const isStoreOnlySource = !canJoinFromSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
+  const isStoreOnlySource = !canCopyFromSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
   const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, isStoreOnlySource);
 
   const findings = await catchAsFindings("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
     // "long" and "none" say how long to retry. A host that can copy from a seed need not wait out the store's outage.
-    if (!canJoinFromSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
+    if (!canCopyFromSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
     return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch(noteOutage);
   });
   stopActingAsAgent();

@@ -53,7 +53,7 @@ export const planSchema = z.object({
   signed_operators: z.boolean().optional(),
   /** Set if the operator has declared that the fleet is a single region without routers. */
   standalone: z.boolean().optional(),
-  /** Regions that ran before the fleet had routers. */
+  /** Regions that ran before the fleet had routers. The routers' configuration lists workers to contact there. */
   existing_regions: z.array(z.string()).optional(),
   /** Where workers answer DNS queries: `HOST:PORT`, or a port on all addresses. */
   dns: z.string().optional(),

@@ -7,8 +7,8 @@
  * 2. A service that is still missing is dropped only if Consul, asked directly, says that it is gone.
  * 3. Any change must appear in two consecutive polls.
  *
- * A restarted process has confirmed nothing yet, although its rows still exist. `pollUntilRowsConfirmed` therefore repeats
- * `update` until every row is accounted for. Calls of these methods must not overlap.
+ * A restarted process has confirmed nothing yet, although its rows still exist. `pollUntilRowsConfirmed` therefore
+ * repeats `update` until every row is accounted for. Calls of these methods must not overlap.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AbsenceChecks } from "./absence-checks.js";
@@ -94,7 +94,7 @@ export class ConfirmedServices {
       const hasPolled = this.#lastPollEntries !== undefined;
       if (unresolved.length === 0 && hasPolled) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
-      // A service that vanished before the first poll was never seen, so it counts as missing only once it is expected.
+      // If `web` has a row but vanished before the first poll, the view would never miss it. So tell the view about it.
       for (const id of unresolved) this.#viewWithoutReloads.expect(id);
       await delay(CONFIRM_AFTER_MS);
       await this.update();

@@ -1,7 +1,7 @@
 /**
- * Provides the timestamps for a member's signed requests. They follow the wall clock, but each is later than the one
- * before, because receivers reject a request that is not newer than the previous one. Without this, a member's requests
- * would fail if its clock were set back slightly, or if it sent two in one millisecond.
+ * Provides the timestamps for a member's signed requests. Receivers reject a request that is not newer than the
+ * previous one. The timestamps therefore keep increasing if the member sends two requests in one millisecond, or if its
+ * clock is set back slightly. Otherwise, they follow the wall clock.
  */
 
 /**

@@ -38,12 +38,12 @@ export class ContactWatch {
     return this.#verdict;
   }
 
-  /** The region is live, but only a minority of its agents is left. */
+  /** The region is live, but the responding agent reaches less than half of the region's agents. */
   get isMinority(): boolean {
     return this.#isMinority && this.#verdict === undefined;
   }
 
-  /** How long contact with the region has been unbroken. */
+  /** Returns 0 during an outage. */
   unbrokenContactMs(nowMs: number): number {
     return nowMs - (this.#heardSinceMs ?? nowMs);
   }

@@ -1,9 +1,10 @@
 /**
- * The backup work of a running agent: when it takes checkpoints, how it tests them, and how it starts from one. The format and
- * the object store clients are in packages/checkpoint. The commands that an operator runs are in packages/restore.
+ * The backup work of a running agent: when it takes checkpoints, how it tests them, and how it starts from one. The
+ * format and the object store clients are in packages/checkpoint. The commands that an operator runs are in
+ * packages/restore.
  *
  *   service.ts     connects the parts for one agent
- *   taking/        writes bases and deltas
+ *   taking/        writes full checkpoints (bases) and incremental ones (deltas)
  *   schedule/      decides when checkpoints are taken, tested, replaced and pruned
  *   drill/         runs test restores
  *   restoring/     starts an agent from a checkpoint

@@ -97,7 +97,8 @@ export class AgentDriver {
     this.write = this.#writes.write.bind(this.#writes);
     this.writeAlone = this.#writes.writeAlone.bind(this.#writes);
     this.earlierWrites = this.#writes.earlierWrites.bind(this.#writes);
-    if (isNewcomer) this.observeSteps(joiningRecorder(this.#agent, dataDir)); // Clears the note on disk once it has joined.
+    // The recorder clears the note on disk once the agent has caught up.
+    if (isNewcomer) this.observeSteps(joiningRecorder(this.#agent, dataDir));
   }
 
   /** Listens and joins the cluster. Throws `port-in-use` or `config-invalid` when an address cannot be used. */
@@ -177,7 +178,6 @@ export class AgentDriver {
     this.#listeners.add(listener);
   }
 
-  /** The observer is called after each step. */
   observeSteps(observer: StepObserver): void {
     this.#steps.observers.add(observer);
   }

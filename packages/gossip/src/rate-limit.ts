@@ -20,8 +20,8 @@ export class RateLimit {
   }
 
   /**
-   * Takes `bytes` from the bucket and returns true if they may be sent. Once empty, the bucket refuses everything until
-   * it is half full.
+   * Takes `bytes` from the bucket and returns true if they may be sent. After one refusal, the bucket refuses
+   * everything while it is less than half full.
    */
   trySpend(bytes: number, now: Now): boolean {
     const seconds = (now.monotonicMs - (this.#refilledAtMs ?? now.monotonicMs)) / 1000;

@@ -42,7 +42,7 @@ export class PeriodicTasks {
   start(now: Now): void {
     const { config, outbox, probe } = this.#components;
     this.#join(now);
-    // No member is suspect yet, so there are no accusers.
+    // The callback says who has accused a suspect member, and none is suspect yet. A round sets its own next timer.
     probe.beginRound(now, () => undefined);
     outbox.scheduleTask("reconnect", config.reconnectIntervalMs, now);
     outbox.scheduleTask("reap", config.reapIntervalMs, now);

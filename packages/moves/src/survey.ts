@@ -31,7 +31,6 @@ export class Survey {
     return this.places.find((place) => place.region === region);
   }
 
-  /** The number for the next move. */
   get nextMoveNumber(): number {
     return (this.notes[0]?.note.number ?? 0) + 1;
   }
@@ -66,7 +65,7 @@ export class Survey {
 
   /**
    * A region stores only one note per id. Returns whether `app` must not write it, because another app's machine needs
-   * it unchanged, either for lookups or as the evidence of a lost arrival.
+   * the note unchanged, either for lookups or as the evidence that a move with a lost arrival has to be repeated.
    */
   isNoteReservedForOtherApp(place: MachineAt, app: string | undefined): boolean {
     const movesToRepeat = this.latestNotePerMachine().filter((latest) => this.isArrivalLost(latest));

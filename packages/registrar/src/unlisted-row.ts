@@ -8,7 +8,10 @@ import { hasFailingTag } from "@patina/endpoints";
 import type { DiscoveredService, Listing } from "./listing.js";
 import type { StoredRows } from "./row-changes.js";
 
-/** Tracks the rows from before the registrar's start that their source has not listed since. */
+/**
+ * Tracks the rows from before the registrar's start whose services have not appeared in a listing since. A listing has
+ * the services that a source, such as a directory of service files, can currently read.
+ */
 export class UnlistedRows {
   readonly #rowsAtStart: StoredRows;
   readonly #workerHostAtStart: string;
@@ -38,7 +41,7 @@ export class UnlistedRows {
   }
 }
 
-/** Returns undefined if the row is invalid, so that the registrar cannot have written it. */
+/** Returns undefined for an invalid row, which the registrar cannot have written. */
 export function serviceOfRow(
   id: string,
   row: Readonly<Record<string, unknown>>,

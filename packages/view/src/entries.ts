@@ -1,11 +1,11 @@
 /**
  * Stores the entries of the view, an agent's in-memory cache of apps, and keeps that cache within its limits. An app
- * has one entry for each level of detail (`DetailLevel`) at which it is requested. Adding or dropping an entry tells the
- * source how much of the app to subscribe to.
+ * has one entry for each level of detail at which it is requested, which is called the entry's `need`. Adding or
+ * dropping an entry tells the `source`, which fetches the apps, how much of the app to subscribe to.
  *
- * An entry is dropped when it has been idle for too long, or when the view is full and it is among the least recently
- * requested. An entry with listeners is never dropped. Names that no region is known to have, such as typing errors,
- * have a separate limit and go first, so that they never displace an app.
+ * An entry is dropped when it is idle and could be fetched again, or when the view is full and it is among the least
+ * recently requested. An entry with listeners (a watched entry) is never dropped. Names that no region is known to
+ * have, such as typing errors, have a separate limit, and are dropped first to make room for a new app.
  */
 import { AppError, appNameProblem } from "@patina/base";
 import type { Cancel, Clock } from "./clock.js";

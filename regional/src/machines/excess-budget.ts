@@ -16,7 +16,7 @@ export class ExcessBudget {
   /** The excess that the app may have: the unused budget, or half of the largest other app's excess if that is more. */
   availableTo(app: string): number {
     const unusedBytes = BUDGET_BYTES - this.#usedBytes + (this.#excessByApp.get(app) ?? 0);
-    // Half of another app's excess cannot be more than this, so the search is not needed.
+    // The other apps together use less than `unusedBytes`, so there is no need to search for the largest of them.
     if (unusedBytes > BUDGET_BYTES / 2) return unusedBytes;
     return Math.max(unusedBytes, this.largest(app).excess / 2);
   }

@@ -1,6 +1,6 @@
 /**
- * Caches the rows of large apps. If one of an app's 5000 machines changes, `markRowChanged` remembers its key, and the next call
- * of `listed` reads only that row from SQLite.
+ * Caches the rows of large apps. If one of an app's 5000 machines changes, `markRowChanged` remembers its key, and the
+ * next call of `currentRows` reads only that row from SQLite.
  *
  * The class also limits the memory of the routers, which keep copies of the rows that this agent serves. Very large
  * apps share a budget of bytes. An app that does not fit is "shortened": its rows are served without their long values.
@@ -27,7 +27,7 @@ export class RowCache {
     this.#cached = new RecentApps(database);
   }
 
-  /** Returns the app's current rows, from the cache where possible. */
+  /** Reads from the cache where possible, and charges the rows to the budget. */
   currentRows(app: string): ListedRows & { readonly isShortened: boolean } {
     this.#cached.clearIfSchemaChanged();
     const nowMs = monotonicMs();
@@ -60,11 +60,11 @@ export class RowCache {
     }
   }
 
-  /** Records that a row has changed. Call it for every changed row, before anyone can read the app again. */
+  /** Call this for every changed row, before anyone can read the app again. */
   markRowChanged(app: string, row: ChangedRow): void {
     const cached = this.#cached.get(app);
     const needsFullRead = cached === undefined || cached.isFasterToReadInFull;
-    // The next `listed` then reads the whole app, and charges its new size to the budget.
+    // The next call of `currentRows` then reads the whole app, and charges its new size to the budget.
     if (needsFullRead) this.forget(app);
     else cached.markOutdated(row);
   }

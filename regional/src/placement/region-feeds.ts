@@ -43,9 +43,9 @@ export function openRouterFeed(
         excluded: availability.excluded,
         // This worker has not caught up with its region yet.
         ...(!daemon.hasSynced && { behind: true }),
-        // This worker reaches less than half of its region.
+        // This worker is cut off: it reaches less than half of its region.
         ...(workers.cutOffSinceMs !== undefined && { unreached: 1 }),
-        // This worker reaches less than half of its region, but knows from the routers which hosts are running.
+        // Although it is cut off, this worker knows from the routers which hosts are running.
         ...(workers.hasRollCall && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs !== undefined && { stale_ms: staleMsOf(daemon) }),
         // Some agent of the region lags in replication. If that agent publishes the region's apps, the routers' index
@@ -66,18 +66,18 @@ export function openRouterFeed(
 
 /**
  * Opens the feed for clients that watch an app. This feed normally serves the replica too. But the replica can become
- * stale, for example if the gossip port is blocked. The feed then serves copies that `borrowed` fetches through a
+ * stale, for example if the gossip port is blocked. The feed then serves copies that `borrowed` relays through a
  * router from another agent of the region.
  */
 export function openWatchFeed(parts: RegionAppStates, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined; // Send nothing until the relayed copy arrives.
     const fromReplica = parts.replyOf(app);
-    const fromRouter = borrowed.replacementFor(app, fromReplica.part);
-    if (fromRouter === undefined) return fromReplica;
+    const relayed = borrowed.replacementFor(app, fromReplica.part);
+    if (relayed === undefined) return fromReplica;
     // The relayed copy may itself have been missing changes for `staleMs`. Clients see only `age_ms`, so raise that
     // field to at least `staleMs`.
-    const { part, staleMs } = fromRouter;
+    const { part, staleMs } = relayed;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
   };
   const feed = new Feed({

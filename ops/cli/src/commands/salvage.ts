@@ -1,8 +1,8 @@
 /**
- * Implements `patina salvage list|replay|dismiss`, which manage saved rows. Before a rollback replaces an agent's data,
- * the agent saves the rows that would be lost to a file. Agents of earlier releases also set rows aside in such files.
- * An operator can count these rows, write selected ones back to the cluster, or dismiss the files so that agents stop
- * reporting them.
+ * Implements `patina salvage list|replay|dismiss`. When a cluster is rolled back to a backup, each agent first saves
+ * the rows that it would lose to a _salvage file_. Agents of earlier releases also set rows aside in such files. An
+ * operator can count these rows, write selected ones back to the cluster (replay them), or dismiss the files so that
+ * agents stop reporting them.
  */
 import { AppError, messageOf } from "@patina/base";
 import { countSalvage, dismissFile, replaySalvage, RowFilter } from "@patina/restore";

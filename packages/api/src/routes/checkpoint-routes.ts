@@ -22,12 +22,12 @@ export function addCheckpointRoutes(
   serve(app, API.drillCheckpoint, async (c) => checkpoints.drill(c.req.param("id")));
   // Notes are the members' own records of their checkpoints. `waitingMs` says how far the backup is behind.
   serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes(), waitingMs: checkpoints.waitingMs() }));
-  // Counts the rows that have changed since a checkpoint.
   serve(app, API.countBeyondCheckpoint, async (c) => ({
     rows: await checkpoints.countRowsChangedSince(c.req.param("id")),
   }));
   // Writes a small object. A caller that then finds the object knows that it uses the same store as this agent.
   serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
   serve(app, API.getPendingRestore, async () => ({ pending: (await generations?.pending()) ?? null }));
+  // If there is a newer generation, `pending` only reports it, but `check` makes the agent exit in order to apply it.
   serve(app, API.checkGeneration, async () => ({ generation: await generations?.check() }));
 }

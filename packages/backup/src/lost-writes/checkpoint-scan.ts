@@ -88,7 +88,7 @@ export class CheckpointScan {
     // The agent may have changed rows between startup and the first scan, so that scan compares with both states.
     if (!this.hasScanned) ownDigests.push(this.#atStart.digest);
     const withSameRows = manifests.filter(({ digest }) => ownDigests.includes(digest));
-    // `includes(a, b)` means that `a` has every transaction of `b`, so each checkpoint also includes itself.
+    // A checkpoint has all of its own writes, so this one test leaves out both A and B.
     return manifests.filter((manifest) => !withSameRows.some((successor) => hasAllWritesOf(successor, manifest)));
   }
 
@@ -106,7 +106,7 @@ export class CheckpointScan {
     if (this.hasScanned) this.#addSkippedIds(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
   }
 
-  /** Makes the next scan count as the first. */
+  /** Makes the next scan count as the first. Call it if the store may no longer be the one that was scanned. */
   reset(): void {
     this.#times = undefined;
   }

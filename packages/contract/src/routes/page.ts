@@ -1,7 +1,7 @@
 /**
  * Declares the API routes behind the dashboard. A router serves the dashboard, and asks each region for a health
- * report. In a fleet without routers, the workers serve the dashboard. Times are sent as ages, so that a wrong clock in
- * the browser does not matter.
+ * report. In a fleet without routers, the workers serve the dashboard. Most times are sent as ages, so that a wrong
+ * clock in the browser does not matter.
  *
  * In a declaration, `right` is the permission that the caller needs, and `answer` is the schema of the response.
  */

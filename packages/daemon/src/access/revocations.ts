@@ -22,6 +22,7 @@ export class Revocations {
   readonly #listeners: (() => void)[] = [];
   /** The revocations that are known in memory, but no longer have a row. */
   #missing: readonly Revocation[] = [];
+  /** The number of revocation rows at the last `reload`. */
   #storedCount = 0;
 
   constructor(database: Pick<ReplicatedDatabase, "read">) {
@@ -44,7 +45,6 @@ export class Revocations {
     return hosts.flatMap((host) => (host.cluster === cluster ? host.node : [])).sort();
   }
 
-  /** Registers a listener that is called whenever `reload` finds new revocations. */
   onNewRevocations(listener: () => void): void {
     this.#listeners.push(listener);
   }

@@ -43,7 +43,7 @@ export class InputQueue {
     this.#nowMs = nowMs;
   }
 
-  /** Whether a step that is enqueued now would have to wait for work with exclusive access to the database. */
+  /** Also true while the exclusive work is only queued, since a new step would have to wait for it too. */
   get hasExclusiveWork(): boolean {
     return this.#exclusiveCalls > 0;
   }
@@ -57,7 +57,7 @@ export class InputQueue {
 
   /**
    * Starts `work` after the steps that are already queued, and makes all later steps wait until it has finished. The
-   * signal `full` aborts if the queue fills up, and the work must then stop without delay.
+   * signal `full` aborts if the queue fills up, and the promise of `work` must then settle without delay.
    */
   async runExclusively<T>(work: (full: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController();
@@ -126,8 +126,8 @@ export class InputQueue {
 }
 
 /**
- * Waits until `work` finishes or the queue is full. Use it for exclusive work in another thread that cannot be
- * interrupted: once too many steps are waiting, they resume although the work is still running.
+ * Wraps exclusive work in another thread that cannot be interrupted. Once too many steps are waiting, they resume
+ * although the work is still running.
  */
 export async function untilDoneOrQueueFull(work: Promise<unknown>, full: AbortSignal): Promise<void> {
   const overflow = new Promise((resolve) =>

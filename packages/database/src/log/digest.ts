@@ -85,7 +85,7 @@ export class Digest {
     return Object.fromEntries([...this.buckets(table).entries()].filter(([, sum]) => /[^0]/.test(sum)));
   }
 
-  /** Replaces a bucket's sum by that of its actual rows. False if the bucket has changed since `expected` was read. */
+  /** Repairs a bucket with `found`, the sum of its actual rows. Returns false if its sum is no longer `expected`. */
   replaceSumIfUnchanged(table: string, bucket: number, expected: string, found: string): boolean {
     const sums = this.#sumsOf(table);
     if (sumText(sums[bucket] ?? 0n) !== expected) return false;

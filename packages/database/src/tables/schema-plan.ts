@@ -11,7 +11,7 @@ import type { TableSchema } from "./table-schema.js";
 export const isAnnotation = (name: string): boolean => /\.@(app|owner|machines)$/.test(name);
 
 export interface SchemaPlan {
-  /** New tables, `table.column`s, indexes and views, and changed indexes and views. */
+  /** Everything new, such as "column machines.zone". A changed index, view or annotation also counts as new. */
   readonly adds: readonly string[];
   /**
    * The removed tables, columns (`table.column`) and annotations (`table.@app`). Indexes and views are not listed,
@@ -20,7 +20,7 @@ export interface SchemaPlan {
   readonly removes: readonly string[];
   /** Tables whose rows belong to apps. Without any, a region publishes nothing. */
   readonly apps: readonly string[];
-  /** Columns and keys whose definition changes. */
+  /** The existing columns, primary keys and CHECK constraints that the new schema redefines. */
   readonly conflicts: readonly string[];
   /** New columns whose type SQLite reads differently than its name suggests, and tables that cease to hold machines. */
   readonly warnings: readonly string[];

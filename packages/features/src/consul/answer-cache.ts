@@ -28,7 +28,7 @@ export interface Question {
   readonly key: string;
   /** The requested service as the client spelt it, or undefined if the response depends on all apps. */
   readonly service: string | undefined;
-  /** Throws if the catalog knows too little for an answer. `app` is the service in the catalog's spelling. */
+  /** Throws if the catalog knows too little to respond. `app` is the service in the catalog's spelling. */
   readonly assertAnswerable: (app: string | undefined) => void;
   readonly compute: (app: string | undefined) => unknown;
 }
@@ -43,7 +43,7 @@ export interface Answer {
 }
 
 export interface CachedAnswer extends Answer {
-  /** The catalog's version when the response was last computed. */
+  /** The version of the response's app when it was last computed. Without an app, it is the whole catalog's version. */
   readonly version: number;
   /** Until this monotonic time, the response is reused even if the catalog has changed. See `REUSE_FACTOR`. */
   readonly reuseUntilMs: number;
@@ -80,7 +80,7 @@ export class AnswerCache {
     return entry;
   }
 
-  /** The next answers about this app show its current state, even if they are slow to compute. */
+  /** Makes the next responses about this app show its current state, even if they are slow to compute. */
   expire(app: string): void {
     this.#leastVersions.set(app, this.#catalog.version(app));
   }

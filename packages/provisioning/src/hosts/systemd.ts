@@ -35,8 +35,8 @@ export function hasSystemd(): boolean {
 
 /**
  * Enables and starts the host's units, and returns the agent's service name once the agent has started. A running agent
- * is restarted only for a new configuration, because it reloads new keys by itself. Needs root, and the agent's Unix
- * user must exist. Throws `not-ready` if the agent waits too long for its backup store.
+ * is restarted for a new configuration or new directories, but not for new keys, which it reloads by itself. Needs
+ * root, and the agent's Unix user must exist. Throws `not-ready` if the agent waits too long for its backup store.
  */
 export async function startService(
   cluster: string,

@@ -141,7 +141,7 @@ async function newSignersAuthority(cluster: string, clusterCaCertificate: string
   return createAuthority(cluster, validity, newSerialNumber(), "signers");
 }
 
-/** Removes the replaced CAs from `ca.crt`. */
+/** Leaves only the cluster's current CA and the current signers' CA in `ca.crt`. */
 export async function stopTrustingReplacedCas(dir: string): Promise<void> {
   const currentCas = [(await openAuthorityDir(dir)).authority, await signersAuthorityIn(dir)];
   writePublic(pathsIn(dir).crt, currentCas.map((each) => each?.certificate ?? "").join(""));

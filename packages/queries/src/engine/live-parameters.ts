@@ -10,7 +10,7 @@ import type { Parameters, Token } from "@patina/database/threads";
 /** A query's parameter values, either by position, or by name without the prefix such as `:`. */
 export type LiveParams = readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
 
-/** Returns the SQL text from the first token to the last, with its parameters renamed. */
+/** Returns only the part of `sql` from the first of `tokens` to the last. */
 export function sqlWithRenamedParameters(sql: string, tokens: readonly Token[], { numberOf }: Parameters): string {
   let text = "";
   let copiedUpTo = tokens[0]?.start ?? 0;
@@ -25,7 +25,10 @@ export function sqlWithRenamedParameters(sql: string, tokens: readonly Token[], 
   return text + sql.slice(copiedUpTo, tokens.at(-1)?.end ?? copiedUpTo);
 }
 
-/** The values to bind. Throws `sql-error` if a value is missing or left over. */
+/**
+ * Returns the values under their new names. Throws `sql-error` if a value is missing, or if there are too many
+ * positional values. Unused named values are ignored.
+ */
 export function bindParameters({ names, count }: Parameters, params: LiveParams): Record<string, SqlValue> {
   const bound: Record<string, SqlValue> = {};
   if (isPositional(params)) {

@@ -53,7 +53,7 @@ export class LiveQuery {
   #isRunRequested = false;
   /** Counts the whole runs, to tell `publish` which run a chunk of changes comes from. */
   #runNumber = 0;
-  /** Whether `result` is complete and in the query's order, as a new client needs it. Only a whole run sets this. */
+  /** Whether `result` is complete and in the query's order. Only a whole run makes it so. */
   #canServeNewClient = false;
   #waitingClients: Waiter[] = [];
 
@@ -83,13 +83,13 @@ export class LiveQuery {
    * have to wait for a whole run. A client that wants only changes can also join whenever the query is `current`.
    */
   whenReady(needsRows: boolean, waiter: Waiter): void {
-    const canBeginWithoutRows = !needsRows && this.isCurrent;
-    if (this.#canServeNewClient || canBeginWithoutRows) return waiter.onReady();
+    const canJoinWithoutRows = !needsRows && this.isCurrent;
+    if (this.#canServeNewClient || canJoinWithoutRows) return waiter.onReady();
     this.#waitingClients.push(waiter);
     if (this.#state !== "running") this.requestWholeRun();
   }
 
-  /** Requests a whole run. If a run is in progress, the requested run follows it. */
+  /** If a run is in progress, the requested run follows it. */
   requestWholeRun(): void {
     this.#isRunRequested = true;
     if (this.#state === "running" || this.#closeError !== undefined) return;
@@ -104,17 +104,14 @@ export class LiveQuery {
     return this.planned?.plan.tables.includes(table) ?? true;
   }
 
-  /**
-   * Saves changed keys until the run's result arrives. Keys of all tables are saved, because a new schema may make the
-   * query read other tables.
-   */
+  /** Keys of all tables are saved, because a new schema may make the query read other tables. */
   saveKeysDuringRun(changes: readonly TableKeys[]): void {
     for (const { table, keys } of changes) for (const key of keys) this.#changedDuringRun.add(table, key);
   }
 
   /**
-   * Updates the result by key. Starts a whole run instead if the SQL does not allow updates by key, or if the update
-   * takes too long. The changes stay pending until `publish` sends them.
+   * Falls back to a whole run if the SQL does not allow updates by key, or if the update takes too long. The
+   * changes stay pending until `publish` sends them.
    */
   updateByKey(changes: readonly TableKeys[]): void {
     const updates = this.tracker.readUpdates(changes);
@@ -194,7 +191,7 @@ export class LiveQuery {
     this.#changedDuringRun.clear();
   }
 
-  /** Replaces the rows with the run's result, and lets the waiting clients begin. */
+  /** Replaces the rows with the run's result, and lets the waiting clients join. */
   async #adoptRunResult(run: Run): Promise<void> {
     this.#throwIfClosed();
     const { plan } = run.planned;

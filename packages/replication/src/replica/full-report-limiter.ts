@@ -7,7 +7,8 @@
  *
  * 1. `beginRequestOrPostpone` allows a request to peer A, and postpones peer B.
  * 2. A sends its full report, and then the missing versions. `onAnswered` tells the caller to compare with A again.
- * 3. A's short report is now enough, so this member has caught up. `endRequestAndTakePostponed` tells the caller to compare with B.
+ * 3. A's short report is now enough, so this member has caught up. `endRequestAndTakePostponed` tells the caller to
+ *    compare with B.
  */
 import type { NodeId, Now } from "@patina/base";
 

@@ -43,7 +43,10 @@ export interface WaitingRow {
 }
 
 const TO_WRITE = "outcome IN ('insert', 'update', 'delete')";
-/** The row's agent was unavailable, or rejected the write. Rows with any other reason are left alone on purpose. */
+/**
+ * The outcomes that the summary counts as `unwritten`: the row's agent was unavailable, or rejected the write. Rows
+ * with any other reason are left alone on purpose.
+ */
 const FAILURES: readonly Outcome[] = ["owner-absent", "refused"];
 
 export class Plan {
@@ -74,7 +77,7 @@ export class Plan {
     return [...this.#tables.values()].flatMap((table) => count.all(table.name).map((it) => ({ table, ...it })));
   }
 
-  /** Returns a share's next batch. If any rows remain, it has at least one, however large. */
+  /** Returns a share's next batch. The row that reaches `bytesMax` is still included, however large it is. */
   nextBatch({ table, owner }: Share, afterSeq: number, rowsMax: number, bytesMax: number): WaitingRow[] {
     const waiting = this.#db.prepare<unknown[], WaitingRow>(
       `SELECT seq, outcome, coalesce(wanted, present) AS bytes, unless_after AS unlessAfter FROM rows

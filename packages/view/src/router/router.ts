@@ -14,6 +14,7 @@ import { RouterSource } from "./router-source.js";
 
 export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions, "onAsked"> {
   readonly viewConfig: ViewConfig;
+  /** Called when the global index lists an app for a region that does not have it. */
   readonly onCorrection: (correction: Correction) => void;
 }
 
@@ -35,7 +36,7 @@ export function startRouter(options: RouterOptions): Router {
   const view = new View({ clock, config: viewConfig, source });
   const resolver = new Resolver({ ...options, links, source, view });
   const { feed } = new RouterFeed({ clock, view, links, source, config: viewConfig });
-  links.reconcile();
+  links.reconcile(); // Opens the links to the regions in the index, and from then on repeats by itself.
   const close = (): void => {
     feed.close();
     view.close();

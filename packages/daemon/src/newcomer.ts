@@ -1,7 +1,7 @@
 /**
- * Decides whether a starting agent is a _newcomer_, one that has never caught up with a member of its cluster. Such an
- * agent would answer lookups from an empty or outdated database, so it is not ready until it has joined. The wait is
- * recorded in the data directory, so that a restart does not end it.
+ * Decides whether a starting agent is a _newcomer_, one that must catch up with a member of its cluster before it is
+ * ready. Otherwise, it would answer lookups from an empty or outdated database. The wait is recorded in the data
+ * directory, so that a restart does not end it.
  */
 import type { Agent } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";

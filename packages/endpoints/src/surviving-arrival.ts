@@ -14,7 +14,7 @@ import type { RegionMachines } from "./region-machines.js";
 
 /**
  * Whether the exception applies to a row, as it does to fra's. The note beside the row (`rowNote`) must say "arrived
- * here". Every later note must say "arrived here" too, but come from a region that no longer has the row.
+ * here", for a move that is unfinished. Every later note must say the same, but come from a region without the row.
  */
 export function isLastSurvivingArrival(
   rowNote: RegionNote,
@@ -22,9 +22,8 @@ export function isLastSurvivingArrival(
   notesLatestFirst: readonly RegionNote[],
   regions: readonly RegionMachines[],
 ): boolean {
-  // `isUnfinishedArrival` is true for an "arrived here" note whose move is unfinished.
   if (!isUnfinishedArrival(rowNote)) return false;
-  // An id can be reused, so `areAboutSameMachine` skips the notes about other machines with this id.
+  // An id can be reused, so some notes may be about other machines.
   const laterNotes = notesLatestFirst
     .slice(0, notesLatestFirst.indexOf(rowNote))
     .filter((it) => areAboutSameMachine(rowNote.note, it.note));

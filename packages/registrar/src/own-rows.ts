@@ -44,7 +44,7 @@ export class OwnRows {
   }
 
   /**
-   * Reads the rows, except those written by another host that has this worker's name. Those rows are therefore never
+   * Reads the rows, except those written by another host with this worker's name (a namesake). Those rows are never
    * deleted, but are overwritten if the same service runs here.
    */
   async read(): Promise<{ columns: string[]; rows: StoredRows }> {

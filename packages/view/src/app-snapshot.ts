@@ -49,16 +49,16 @@ export class AppSnapshot implements SnapshotData {
   /** The snapshot includes every change up to this time. Undefined until `beginAgeing` is called. */
   #completeUntilMs: number | undefined;
 
-  constructor(composed: SnapshotData, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
+  constructor(data: SnapshotData, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
     this.#cacheEntry = owner;
     this.#rules = rules;
-    this.placement = composed.placement;
-    this.isPending = composed.isPending;
-    this.hasPartialMap = composed.hasPartialMap;
-    this.expectsNoOtherRegion = composed.expectsNoOtherRegion;
-    this.names = composed.names;
-    this.expiresAtMs = composed.expiresAtMs;
-    this.#sourceAgeMs = composed.ageMs;
+    this.placement = data.placement;
+    this.isPending = data.isPending;
+    this.hasPartialMap = data.hasPartialMap;
+    this.expectsNoOtherRegion = data.expectsNoOtherRegion;
+    this.names = data.names;
+    this.expiresAtMs = data.expiresAtMs;
+    this.#sourceAgeMs = data.ageMs;
     this.madeMs = madeMs;
   }
 
@@ -121,7 +121,7 @@ export class AppSnapshot implements SnapshotData {
     return true;
   }
 
-  /** Keeps the app subscribed, for a caller that serves requests from its own cache. */
+  /** Counts as a request for the app. It is for a caller that serves requests from its own cache. */
   keepSubscribed(nowMs: number): void {
     this.#cacheEntry.askedMs = nowMs;
   }
@@ -136,9 +136,9 @@ export class AppSnapshot implements SnapshotData {
 }
 
 /** Encodes the status fields for comparison. The expiry becomes a string, because JSON cannot express Infinity. */
-function statusFingerprint(composed: SnapshotData): string {
-  const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = composed;
-  const { complete, result } = composed.placement;
+function statusFingerprint(data: SnapshotData): string {
+  const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = data;
+  const { complete, result } = data.placement;
   return JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
 }
 
@@ -146,7 +146,7 @@ function statusFingerprint(composed: SnapshotData): string {
 export interface SnapshotOwner {
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean;
-  /** If the app's last change may be irrelevant to callers, reads the app again and passes it to `snapshot.renewIfEquivalent`. */
+  /** If the app's last change may be irrelevant to callers, calls `snapshot.renewIfEquivalent` with the new data. */
   tryToRenew(snapshot: AppSnapshot): void;
   /** The current snapshot, or undefined if the app has changed since it was built. */
   readonly snapshot: AppSnapshot | undefined;
@@ -184,7 +184,7 @@ export interface ViewSource {
   /** Each region's location. The map stays the same object until a region is added or removed. */
   readonly regions: ReadonlyMap<string, Location | undefined>;
   readonly rules: EndpointRules;
-  /** The columns that are available with the need `endpoints`. */
+  /** The columns that are available at the detail level `endpoints`. */
   readonly columns: Columns;
   /** Adds a listener for apps that may have changed. An undefined `app` stands for all apps that were unknown. */
   onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void;

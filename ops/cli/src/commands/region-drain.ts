@@ -45,7 +45,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   if (options.force !== true) assertAppsRunElsewhere(region, effect);
   await warnOfLosses(options, { region }, effect);
-  // With `--wait`, `drainAndWaitIfAsked` repeats the request until no agent lists the region's machines any more.
+  // With `--wait`, the request is repeated until no agent lists the region's machines any more.
   const state = await drainAndWaitIfAsked(async (how) => agent.call(API.drainRegion, how), options);
   print(options.output, { ...state, ...effect }, () => `${region} is drained\n`);
 }

@@ -1,7 +1,7 @@
 /**
- * Prepares `patina workers remove`, before anything changes. It rejects hosts whose agent is still running, and words
- * the plan that the operator sees: the steps for each host, and warnings about apps that would be left without a
- * healthy machine. `--former` selects only the earlier hosts that had a worker's name.
+ * Prepares `patina workers remove`, before anything changes. By default, it rejects hosts whose agent is still running.
+ * It also words the plan that the operator sees: the steps for each host, and warnings about apps that would be left
+ * without a healthy machine. `--former` selects only the earlier hosts that had a worker's name.
  */
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -63,8 +63,8 @@ export function removalSteps(
  * on a terminal or in a dry run, so that scripts do not wait for the routers.
  */
 export async function lastMachineWarnings(fleet: Fleet, hosts: readonly Host[], flags: RemoveFlags): Promise<string[]> {
-  const isPlanRead = flags.dryRun === true || isOnTerminal();
-  if (!isPlanRead || flags.former === true || flags.keepRows === true) return [];
+  const willOperatorReadPlan = flags.dryRun === true || isOnTerminal();
+  if (!willOperatorReadPlan || flags.former === true || flags.keepRows === true) return [];
   const workers = hosts.filter(({ machines = 0 }) => machines > 0);
   const reports = await mapLimited(workers, async ({ name, client }) =>
     client?.call(API.getWorker, { path: { name }, query: { apps: true } }),

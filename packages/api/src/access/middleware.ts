@@ -1,7 +1,7 @@
 /**
  * The Hono middleware that authorises every API request before its route runs. It looks up the permission (`right`) in
- * the route's declaration, and asks the guard to admit the request. The resulting _lease_, which identifies the caller,
- * is stored in the request's context, where routes read it with `admittedRequestOf`.
+ * the route's declaration, and asks the guard to admit the request. The resulting `AdmittedRequest` identifies the
+ * caller. It is stored in the request's context, where routes read it with `admittedRequestOf`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { matchesApp, must } from "@patina/base";
@@ -20,11 +20,12 @@ import { type Caller, type Level, mayCall } from "../rights.js";
 export interface ServerBindings {
   readonly incoming: IncomingMessage;
   readonly outgoing: ServerResponse;
+  /** What callers without a credential may do on this listener. */
   readonly anonymous?: Level;
 }
 
 // The keys under which this file stores values in a request's context.
-const LEASE_KEY = "patina-lease";
+const ADMITTED_KEY = "patina-lease";
 const IS_READER_KEY = "patina-is-reader";
 const AUDIT_DETAIL_KEY = "patina-audit";
 /** Matches the routes that concern a single app. */
@@ -52,12 +53,12 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
     if (isSigned === true) {
       guard.throwIfAgentRevoked();
       const share = await must(checkSigned, `a check of ${route}`)(c);
-      c.set(LEASE_KEY, createAdmittedRequest(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
+      c.set(ADMITTED_KEY, createAdmittedRequest(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
       return next();
     }
     const request = apiRequestOf(incoming, anonymous, outgoing);
     const app = SINGLE_APP_ROUTE.test(path) ? appParameter(c) : undefined;
-    const lease = await guard.admit(request, {
+    const admitted = await guard.admit(request, {
       right,
       route,
       checksApps,
@@ -65,15 +66,15 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
       // Guests are members of other clusters. `guestsAt` says whether regional or global agents admit them here.
       isForGuests: guestsAt === tier,
     });
-    c.set(LEASE_KEY, lease);
+    c.set(ADMITTED_KEY, admitted);
     if (right === "public") {
       // Anybody may call a public route, but `/readyz`, for example, shows its details only to callers who may read.
-      const mayRead = !guard.isEnforced || mayCall(lease.caller, { right: "read", isForGuests: true });
+      const mayRead = !guard.isEnforced || mayCall(admitted.caller, { right: "read", isForGuests: true });
       c.set(IS_READER_KEY, mayRead);
     }
     await next();
     if (right === "operate")
-      guard.audit(request, lease.caller, c.res.status, c.get(AUDIT_DETAIL_KEY) as string | undefined);
+      guard.audit(request, admitted.caller, c.res.status, c.get(AUDIT_DETAIL_KEY) as string | undefined);
     return undefined;
   };
 }
@@ -90,10 +91,10 @@ function appParameter(c: Context): string | undefined {
   return app;
 }
 
-/** Returns the request's lease. If the API has no guard, every request gets an anonymous, unrestricted lease. */
+/** If the API has no guard, every request counts as anonymous and unrestricted. */
 export function admittedRequestOf(c: Context): AdmittedRequest {
-  const lease = c.get(LEASE_KEY) as AdmittedRequest | undefined;
-  return lease ?? { caller: ANONYMOUS, share: "", mayReadSecrets: true, signal: c.req.raw.signal };
+  const admitted = c.get(ADMITTED_KEY) as AdmittedRequest | undefined;
+  return admitted ?? { caller: ANONYMOUS, share: "", mayReadSecrets: true, signal: c.req.raw.signal };
 }
 
 /**

@@ -29,6 +29,7 @@ export function parseStatement(body: unknown, parametersMax: number): Statement 
 /** Throws `bad-request` unless the body is a list of at least one statement. */
 export function parseTransaction(body: unknown, parametersMax: number): Statement[] {
   // The statements are validated one at a time, because validating the whole list would describe every mistake in it.
+  // `validateBody` gets only a body that is empty or not a list, in order to throw the error for it.
   const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : validateBody(API.transact, body);
   assertFewStatements(items.length);
   // With `typed`, each value is converted to the type of its target column, or rejected.

@@ -65,8 +65,8 @@ export class AgentStore implements CheckpointStorePort {
     this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
     this.objects = this.#switching;
     // `maintainKeyRecords` is the watch's periodic check. Before each check, pick up a changed URL or key file.
-    const reopenAndKeepKey = async () => this.#queueReopen().then(async () => this.objects.maintainKeyRecords());
-    this.watch = new StoreWatch({ maintainKeyRecords: reopenAndKeepKey }, log);
+    const reopenAndMaintain = async () => this.#queueReopen().then(async () => this.objects.maintainKeyRecords());
+    this.watch = new StoreWatch({ maintainKeyRecords: reopenAndMaintain }, log);
     this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
 
@@ -165,7 +165,7 @@ export class AgentStore implements CheckpointStorePort {
   /** Makes `objects` look for the move marker, and returns whether the marker exists. */
   async #discoverMoveMarker(): Promise<boolean> {
     try {
-      // `maintainKeyRecords` reads the store's key records. The marker lies beside those records, and makes `maintainKeyRecords` throw.
+      // The marker lies beside the store's key records, so this call finds it, and then throws.
       await this.objects.maintainKeyRecords();
       return false;
     } catch (thrown) {
@@ -183,7 +183,7 @@ export class AgentStore implements CheckpointStorePort {
     const copyProgress = await readIncomingMove(openObjectStore(store, FAIL_FAST));
     if (copyProgress.state !== "done") throw unfinishedMoveError({ url: store }, copyProgress);
     await this.#writeTestObject(store, ring);
-    await writeMoveNote(this.#config, store, ring); // Writes the local move note, which `#reopenIfChanged` then reads.
+    await writeMoveNote(this.#config, store, ring); // `#reopenIfChanged` takes the new URL from this note.
     await this.#queueReopen();
     this.#log.info({ former, store }, "this agent has switched to another checkpoint store");
     await this.watch.check();

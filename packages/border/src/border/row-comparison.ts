@@ -52,6 +52,7 @@ export function compareRows(
     if (row.class === local.summary.observedClassOf(app)) return { app, class: row.class, isOutdated: predatesRestore };
 
     // The row differs. A row from before a restore gets the timestamp 0, so that any correction overwrites it.
+    // Any other row keeps its own timestamp (`highWater`).
     const indexTime = predatesRestore ? 0n : row.highWater;
     const { correctionTime, wait } = chooseCorrectionTime(local, row, indexTime, earlierWaits.get(app), now);
     if (wait !== undefined) waits.set(app, wait);

@@ -1,8 +1,8 @@
 /**
- * Limits each pruning run to the oldest quarter of the bases (full checkpoints), and leaves the rest to later daily
- * runs. If many bases expire at once, the cause may be a faulty clock, policy or test restore, and the limit gives an
- * operator time to notice. If the cause is harmless, such as several days without pruning, the limit only delays the
- * deletion.
+ * Lets each pruning run delete at most a quarter of the bases (full checkpoints), or one if there are fewer than four.
+ * The oldest go first, and the rest are left to later daily runs. If many bases expire at once, the cause may be a
+ * faulty clock, policy or test restore, and the limit gives an operator time to notice. If the cause is harmless, such
+ * as several days without pruning, the limit only delays the deletion.
  */
 import { partsOfId } from "../manifest/keys.js";
 import type { StoredCheckpoint, Retention } from "./retention.js";

@@ -41,6 +41,7 @@ export function deletionsLostToFutureRows(db: Database, sound: Database, now: Hl
       const wasDeletedBeforeWrite = tombstone.hlc <= correctUntil;
       if (wasDeletedBeforeWrite) continue;
       const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
+      // `asOwner` makes the deletion on behalf of the worker that owns the row.
       deletions.push({ table: table.name, values, deleted: true, asOwner: true });
     }
   }

@@ -86,7 +86,7 @@ export class UnknownRows {
     return this.#tables.has(table) && ANY.on(db).get(table) !== undefined;
   }
 
-  /** Names of tables with unknown rows. */
+  /** The names of the tables that may have unknown rows. `hasAny` says whether a table really has some. */
   tables(): string[] {
     return [...this.#tables].sort();
   }

@@ -35,7 +35,7 @@ export class ObjectWrites {
   }
 
   /**
-   * Yields the rows whose values or explicit timestamps change. Throws `sql-error` or `bad-request` for an object that
+   * Yields the rows that get new values or a new timestamp. Throws `sql-error` or `bad-request` for an object that
    * does not fit its table.
    */
   *prepareRows(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
@@ -94,7 +94,8 @@ export class ObjectWrites {
 
   /**
    * Returns the row's new values, or undefined if the write deletes a missing row or repeats the row's values. Even
-   * such a write is stored if it has a later explicit timestamp, so that delayed older writes lose against it.
+   * such a write is stored if it has a later explicit timestamp, so that delayed older writes lose against it. Repeated
+   * values are also stored if they take over a replaced host's row (`#needsStamp`).
    */
   #valuesAfter(
     target: Target,

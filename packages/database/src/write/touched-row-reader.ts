@@ -49,7 +49,7 @@ export class TouchedRowReader {
     // A peer with another schema may have sent values that do not fit this table (`unknownColumns`). Each such value
     // stays with the row, unless the SQL has set the column of the same name.
     const unknownColumns = unreplacedUnknownColumns(storage.table, values, rowNow.unknownColumns);
-    storage.assertValidUtf8(key, values); // Throws if the SQL has stored invalid UTF-8.
+    storage.assertValidUtf8(key, values);
     const encodedValues = encodeState(storage.table, values, unknownColumns);
 
     const oldClock = oldMetadata?.clock;

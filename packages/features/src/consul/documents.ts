@@ -93,12 +93,12 @@ export function catalogEntryOf(instance: Instance): object {
  * check is `warning` instead of `critical`, so that proxies still use the machine.
  */
 export function healthEntryOf(instance: Instance): object {
-  const worker = nodeCheckOf(instance);
-  const state = serviceCheckOf(instance);
+  const nodeCheck = nodeCheckOf(instance);
+  const serviceCheck = serviceCheckOf(instance);
   const Checks =
     instance.isUsed && instance.reason === "worker-down"
-      ? [{ ...worker, Status: "warning", Output: "All workers of this app are down" }, state]
-      : [worker, state];
+      ? [{ ...nodeCheck, Status: "warning", Output: "All workers of this app are down" }, serviceCheck]
+      : [nodeCheck, serviceCheck];
   return { Node: nodeOf(instance), Service: serviceOf(instance), Checks };
 }
 

@@ -48,7 +48,10 @@ export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
   "/v1/health/state/:name": checksInState,
 };
 
-/** Applies `?passing`: keeps the instances that get traffic, because they are healthy or because Patina fails open. */
+/**
+ * Applies `?passing`: keeps the instances that get traffic. If an app has no healthy instance, that includes those on
+ * unreachable workers, which may still be running.
+ */
 function passing(instances: readonly Instance[]): Instance[] {
   return instances.filter(({ isUsed }) => isUsed);
 }

@@ -1,7 +1,7 @@
 /**
  * Computes a fleet's new plan (`fleet.json`) when settings change, or a region is added or retired. `FleetDir` saves
  * the result. Retiring a region moves its hosts from `machines` to `retired_machines`, and adding it again moves them
- * back.
+ * back. A host is forgotten instead if another agent has taken its ports meanwhile.
  */
 import { havePortConflict, checkStandalone } from "./fleet-growth.js";
 import type { FleetPlan, FleetHost } from "./fleet-plan.js";
@@ -21,7 +21,6 @@ export function withRegionsAndSettings(
   { checkpoints, retention, locations, standalone, dns, register }: PlanSettings,
 ): FleetPlan {
   const allRegions = [...new Set([...before.regions, ...regions])];
-  // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
   const { retired_machines: retiredHosts = [], ...otherFields } = before;
   const isInActiveRegion = (host: FleetHost): boolean => allRegions.includes(host.cluster);
   const hasFreePorts = (host: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, host));

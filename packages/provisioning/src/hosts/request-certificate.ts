@@ -1,6 +1,7 @@
 /**
- * Repeats a joining host's request for a certificate until a signer (a worker that issues certificates) accepts it, or
- * the time is up. The pauses grow and are randomised, so that waiting hosts do not all hit a restarted signer at once.
+ * Requests a joining host's certificate from the signers (the workers that issue certificates). Until the time is up,
+ * it retries if the host's name or address is taken. A host without a valid certificate also retries after other
+ * temporary errors. The pauses grow and are randomised, so that hosts do not all hit a restarted signer at once.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type ErrorCode, Rng } from "@patina/base";

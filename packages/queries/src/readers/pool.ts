@@ -128,12 +128,12 @@ export class ReaderPool {
   }
 
   /**
-   * Reserves a process, and calls `write` with a function that makes a trial run (a _rehearsal_) in that process. Other
+   * Reserves a process, and calls `write` with a function that makes a trial run (`rehearse`) in that process. Other
    * writes wait for `write`, so it is called only once the process is ready. Throws like `query` if it exceeds a limit.
    */
-  async withTrialRunner<T>(write: (rehearse: RunTrial) => Promise<T>, requester = THE_AGENT): Promise<T> {
+  async withTrialRunner<T>(write: (runTrial: RunTrial) => Promise<T>, requester = THE_AGENT): Promise<T> {
     const { reader, job } = await this.#startJob(WRITE, this.#config.deadlineMs, requester);
-    const rehearse: RunTrial = async (statements, withinMs, signal) => {
+    const runTrial: RunTrial = async (statements, withinMs, signal) => {
       const deadlineTimer = setTimeout(() => job.fail(ranTooLong(WRITE, withinMs)), withinMs);
       signal.addEventListener("abort", () => job.fail(signal.reason as AppError));
       try {
@@ -149,7 +149,7 @@ export class ReaderPool {
     try {
       // An empty trial run makes the process load its code and the schema in advance.
       await reader.ask({ kind: "rehearse", statements: [] });
-      return await write(rehearse);
+      return await write(runTrial);
     } finally {
       job.finish();
     }

@@ -67,6 +67,7 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
     });
   const hasService = (id: string): boolean => localServices(health).some((it) => it.id === id);
   put("service/register", async (c) => {
+    // `unfollowed` has the warnings about the parts of the definition that Patina ignores.
     const { service, unfollowed } = readService(await bodyOf(c), "request");
     registrations.register(
       { ...service, unfollowed: [...unfollowed, ...ignoredScopes(c)] },

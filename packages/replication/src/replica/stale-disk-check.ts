@@ -4,8 +4,8 @@
  * version 9, the database would issue a second version 8, which no member could tell from the first.
  *
  * After a restart, local writes therefore wait until the other members confirm that they hold no later version of this
- * origin. In any doubt, the database takes a new origin id (`renew`), which is always safe. It then fetches the missing
- * versions of its old id like those of any other member.
+ * origin. In any doubt, the database takes a new origin id ("renews"), which is always safe. It then fetches the
+ * missing versions of its old id like those of any other member.
  */
 import { type HoldingLookup, type NodeId, type Now, originNode } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
@@ -50,7 +50,7 @@ export class StaleDiskCheck {
     this.#evictedAtStart = new Set(database.members.evicted());
   }
 
-  /** Switches the database to a new origin id. Throws `store-failed`. */
+  /** Throws `store-failed`. */
   takeNewOrigin(reason: RenewReason, now: Now): ReplicaEffect[] {
     this.#database.renew();
     this.#history.onNewId();
@@ -89,7 +89,7 @@ export class StaleDiskCheck {
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
   }
 
-  /** Sets `mayWrite` once the wait is over. `members` are the other nodes that must confirm. */
+  /** `members` are the other nodes that must confirm. If they take too long, the database takes a new id. */
   allowWritesIfWaitOver(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#mayWrite) return [];
     this.#startedMs ??= now.monotonicMs;
@@ -133,8 +133,7 @@ export class StaleDiskCheck {
 
   /**
    * Handles a peer's report of the versions that it holds: counts the report as a confirmation, and then checks it.
-   * Counting first is safe. If the check exposes an old copy, the database takes a new id, and `allowWritesIfWaitOver` no longer looks
-   * at confirmations.
+   * Counting first is safe. If the check exposes an old copy, the database takes a new id, which needs no confirmation.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isFetchingFromPeer: boolean, now: Now): ReplicaEffect[] {
     // The versions that are being fetched from the peer may reveal further members that must confirm. The peer's

@@ -26,14 +26,14 @@ export class SeedDialer {
     this.#config = config;
   }
 
-  /** Dials the next address if it is time. */
-  dialNextIfDue(goneMembers: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
+  /** `knownMembers` are all unreachable while this agent is alone, so their addresses are dialed too. */
+  dialNextIfDue(knownMembers: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
     this.#lastMs ??= monotonicMs;
     if (isAlone && monotonicMs - this.#lastMs < this.#config.dialSeedEveryMs) return [];
     // The wait also restarts while members are reachable, so the first dial comes `dialSeedEveryMs` after losing them.
     this.#lastMs = monotonicMs;
     if (!isAlone) return [];
-    const addresses = [...new Set([...this.#contacts, ...goneMembers.map(({ address }) => address)])];
+    const addresses = [...new Set([...this.#contacts, ...knownMembers.map(({ address }) => address)])];
     const address = addresses[this.#turn++ % addresses.length];
     return address === undefined ? [] : this.#streams.dialOnce(address);
   }

@@ -77,7 +77,7 @@ export class Rounds<Part> {
     return this.#running.get(requestNumber);
   }
 
-  /** Ends the round if the response is good, and otherwise asks the next agent. */
+  /** A response is good unless it is an error, or its agent is still catching up with its cluster (`isBehind`). */
   deliverOrTryNextPeer(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
     if (!round.awaited.has(peer)) return;
     if (answer.failure === undefined && !peer.isBehind) return this.deliver(round, peer, answer);
@@ -88,7 +88,7 @@ export class Rounds<Part> {
   keepAsFallback(round: Round<Part>, response: PeerResponse<Part>, drawback: string): void {
     const { failure } = response.answer;
     if (!round.giveUpOn(response.peer, failure ?? drawback)) return;
-    // A stale replica is a better fallback than one that has not caught up, which may lack even old rows.
+    // An agent that lacks only recent changes is a better fallback than one that `isBehind`, which may lack old rows.
     const isBetter = round.secondBest === undefined || (round.secondBest.peer.isBehind && !response.peer.isBehind);
     if (failure === undefined && isBetter) round.secondBest = response;
     this.#askNext(round);

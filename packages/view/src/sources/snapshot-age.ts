@@ -11,7 +11,7 @@ import type { LinkAge } from "./ages.js";
  * Returns a function, because the age changes while the snapshot stays the same. The function takes:
  * - `nowMs`: the time of the request.
  * - `wantedRegions`: the regions whose age counts, such as `["iad"]`. Undefined means all regions.
- * - `regionsWithLaggardsOmitted`: the regions in which the caller leaves out the machines of lagging workers.
+ * - `ignoreLateWorkersIn`: the regions in which the caller leaves out the machines of workers whose changes are late.
  */
 export function snapshotAgeFunction(
   regions: readonly PlacedRegion[],
@@ -24,12 +24,12 @@ export function snapshotAgeFunction(
   const [onlyLinkAge] = linkAges;
   if (outdatedRegions.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
 
-  return (nowMs, wantedRegions, regionsWithLaggardsOmitted) => {
+  return (nowMs, wantedRegions, ignoreLateWorkersIn) => {
     let oldestMs = 0;
     for (const { region, ageMs } of outdatedRegions) {
       if (wantedRegions !== undefined && !wantedRegions.includes(region)) continue;
-      // One lagging worker makes its whole region outdated, unless the caller omits that worker's machines.
-      if (regionsWithLaggardsOmitted?.includes(region) === true) continue;
+      // One late worker makes its whole region outdated, unless the caller omits that worker's machines.
+      if (ignoreLateWorkersIn?.includes(region) === true) continue;
       // A region that was 5 s old when the snapshot was built is 7 s old two seconds later.
       oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
     }

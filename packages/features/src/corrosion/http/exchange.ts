@@ -1,7 +1,7 @@
 /**
  * Defines `Exchange`, which wraps one request to the Corrosion-compatible API and its response. Routes use it to read
  * parameters and the body, and to send or stream the response, without caring whether the client speaks HTTP/1.1 or
- * HTTP/2. A route rejects a request by throwing a `HttpError`.
+ * HTTP/2. A route rejects a request by throwing an `HttpError`.
  */
 import { once } from "node:events";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";

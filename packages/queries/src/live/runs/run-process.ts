@@ -97,7 +97,7 @@ export class RunProcess {
     this.#wake?.();
   }
 
-  /** Returns the process's next message. If none arrives in time, it kills the process, and throws `timeoutError()`. */
+  /** Returns the process's next message. If none arrives in time, kills the process and throws `timeoutError()`. */
   async #nextWithin(withinMs: number, timeoutError: () => AppError): Promise<FromRun> {
     if (this.#inbox.length === 0 && this.isAlive) {
       await new Promise<void>((resolve) => {

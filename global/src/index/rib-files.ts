@@ -45,7 +45,6 @@ export class RouterStateFiles {
     return this.#switches;
   }
 
-  /** Why the switches file cannot be read, or undefined if it can. */
   get switchesError(): string | undefined {
     return this.#switchesError;
   }

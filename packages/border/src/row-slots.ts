@@ -27,7 +27,7 @@ export class RowSlots {
     return this.#rows.size;
   }
 
-  /** `highWater` is the timestamp of the app's latest change. */
+  /** `appClass` is `serving` or `standby`, and `highWater` is the timestamp of the app's latest change. */
   add(app: string, appClass: PlacementClass, highWater: Hlc): SummaryEffect[] {
     if (this.#rows.size >= this.#config.appsMax) {
       const shouldReport = this.#overflow.add({ app, class: appClass, highWater });
@@ -38,6 +38,7 @@ export class RowSlots {
     return [publishEffect(this.#rows.add(app, appClass, timestamp, existsInRegion))];
   }
 
+  /** The row's app must have disappeared from the region, which clears `isObserved`. */
   delete(row: Row): SummaryEffect {
     assert(!row.isObserved, "an app that is there is not withdrawn");
     this.#rows.delete(row);

@@ -44,15 +44,15 @@ const ERASED_AT_ONCE = 5000;
  */
 export function adoptImage(imagePath: string, options: AdoptImage): void {
   const { cluster, digest, deltas = [] } = options;
-  // `assertClusterAndDigest` is a quick check of the cluster name and the digest that the file has recorded. It reads no rows.
+  // This check is quick, because it compares only the digest that the file has recorded, and reads no rows.
   inImage(imagePath, (image) => assertClusterAndDigest(image, { cluster, digest }));
   // Opening the image as a database also creates any missing system tables, so it may be needed even without deltas.
   if (deltas.length > 0 || lacksSystemTables(imagePath)) openAndApplyDeltas(imagePath, options, deltas);
   extendSchema(imagePath, options);
   inImage(imagePath, (image) => {
     assertClusterAndDigest(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
-    // `assertRowsMatchDigest` hashes every row again, which is slow. It is unnecessary if the image was scrubbed, because the
-    // deltas' rows were hashed as they were applied. It is then enough that the stored hashes add up to the digest.
+    // Hashing every row again is slow. It is unnecessary if the image's rows are already verified, because the deltas'
+    // rows were hashed as they were applied. It is then enough that the stored hashes add up to the digest.
     if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) assertRowsMatchDigest(image);
     recordGeneration(image, options);
   });

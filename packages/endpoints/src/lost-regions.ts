@@ -12,7 +12,10 @@ import type { RegionMachines } from "./region-machines.js";
 
 /** Regions that became unreachable within this time of each other are equally likely to be running. */
 const LOST_TOGETHER_MS = 10_000;
-/** The silence of a live region. It beats that of every lost region by more than `LOST_TOGETHER_MS`. */
+/**
+ * A region's silence is the time since its last contact. A live region gets this value instead of 0, so that it is
+ * better even than a region that has been silent for less than `LOST_TOGETHER_MS`.
+ */
 const NOT_SILENT = -Infinity;
 
 export function markLostRegions(machines: EvaluatedMachine[], regions: readonly RegionMachines[]): EvaluatedMachine[] {

@@ -16,8 +16,8 @@ export interface SettleMoves {
   /** The table to check. By default, all tables are checked. */
   readonly table?: string | undefined;
   /**
-   * If a restore has removed a moved machine's row, only the machine's worker may recreate it. With `--abandon`, the
-   * machine counts as deleted if that worker is down.
+   * Set by `--abandon`. Suppose that a machine moved to fra-2, and a restore of fra then removed its row. Only fra-2
+   * may recreate the row, so the move is stuck while fra-2 is down. This flag counts the machine as deleted instead.
    */
   readonly abandons?: boolean | undefined;
 }
@@ -29,8 +29,8 @@ export interface SettleRun extends SettleMoves {
 }
 
 /**
- * If the error means that a region failed, records the region as unread and returns true. A request that the region
- * rejected does not count.
+ * If the error means that a region failed, records the region as unread and returns true. Returns false for any other
+ * `AppError`, as for a request that the region rejected, and rethrows anything else.
  */
 export function recordUnreadRegion({ unread }: SettleRun, thrown: unknown): boolean {
   if (!(thrown instanceof AppError)) throw thrown;

@@ -1,16 +1,17 @@
 /**
- * Sorts the regions that a router's lookup will ask (each an `PlannedRequest`), best first. `planResolve` calls this. Health
- * counts first, then distance from the client, then the router's round-trip time. A hash of the app's name breaks ties.
+ * Sorts the regions that a router will ask for an app's machines, best first. Each `ask` is the planned request to one
+ * region. Health counts first, then distance from the client, then the router's round-trip time. A hash of the app's
+ * name breaks ties.
  *
- * The age of a heartbeat is ignored, because after a router's restart the first heartbeat to arrive would win.
- * `contact`, which is undefined for a live region, already says whether a region is responding.
+ * Health includes `contact`, which is set only if a region is unreachable or has just returned. It does not include the
+ * age of the region's heartbeat, because after a router's restart the first heartbeat to arrive would then win.
  */
 import { rendezvous } from "@patina/base";
 import { distanceTo, type Location, type Near, healthRankOf, rttRank } from "./near.js";
 import type { PlannedRequest, RouterView } from "./lookup-plan.js";
 
 /** In each number, lower is better. */
-interface ScoredAsk {
+interface ScoredRequest {
   readonly ask: PlannedRequest;
   readonly healthRank: number;
   readonly distance: number;
@@ -20,7 +21,7 @@ interface ScoredAsk {
 
 /**
  * A region that has dropped back because of its health gets `nearerThan`, the farther regions that have overtaken it.
- * For a client in a lost `fra`, the order may be `iad`, `fra`, and `fra` then has `nearerThan: ["iad"]`.
+ * If fra is unreachable, a client in fra may get the order iad, fra, and fra then has `nearerThan: ["iad"]`.
  */
 export function sortByPreference(
   view: RouterView,
@@ -48,11 +49,11 @@ export function sortByPreference(
   });
 }
 
-function isPreferred(a: ScoredAsk, b: ScoredAsk): boolean {
+function isPreferred(a: ScoredRequest, b: ScoredRequest): boolean {
   return a.healthRank === b.healthRank ? isNearer(a, b) : a.healthRank < b.healthRank;
 }
 
-function isNearer(a: ScoredAsk, b: ScoredAsk): boolean {
+function isNearer(a: ScoredRequest, b: ScoredRequest): boolean {
   if (a.distance !== b.distance) return a.distance < b.distance;
   if (a.roundTripRank !== b.roundTripRank) return a.roundTripRank < b.roundTripRank;
   return a.hashPosition <= b.hashPosition;

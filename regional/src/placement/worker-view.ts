@@ -6,7 +6,8 @@
  *   a router ─────► source ──► view (a cache) ──► watches ──► clients that watch an app in all regions
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
  *
- * The router supplies the other regions over a WebSocket (`link`), and this region too while the replica is stale.
+ * A "part" is an app's state in one region. A router (a global index server) supplies the other regions' parts over a
+ * WebSocket (`link`), and this region's too while the replica is stale.
  */
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";

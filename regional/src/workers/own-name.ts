@@ -1,7 +1,7 @@
 /**
- * Lets this agent write only while it holds its worker name, such as `iad-2`. Several hosts can have the same name, for
- * example when a host is replaced. The oldest host that is up then holds the name. Without this check, `patina
- * register` on one host would overwrite and delete the other host's rows.
+ * Lets this agent write its worker's rows only while it holds the worker's name, such as `iad-2`. Several hosts can
+ * have the same name, for example when a host is replaced. The oldest host that is up, or may only be restarting, then
+ * holds the name. Without this check, `patina register` on one host would overwrite and delete the other host's rows.
  */
 import { AppError, type RowWrite, type Write } from "@patina/base";
 import { HOST_STATES } from "@patina/endpoints";
@@ -37,10 +37,10 @@ export class OwnName {
   }
 
   assertMayWrite(write: Write): void {
-    const { writeRefusalError: refusal } = this;
-    if (refusal === undefined) return;
+    const { writeRefusalError } = this;
+    if (writeRefusalError === undefined) return;
     const isExempt = write.kind === "rows" && write.rows.every((row) => this.#isAllowedWithoutName(row));
-    if (!isExempt) throw refusal;
+    if (!isExempt) throw writeRefusalError;
   }
 
   #isAllowedWithoutName({ table, asOwner }: RowWrite): boolean {
@@ -50,7 +50,7 @@ export class OwnName {
     return table.startsWith("_patina_") && table !== leaseTable;
   }
 
-  /** The error with which this agent refuses to act for its worker, or undefined if the agent may act. */
+  /** The error with which this agent refuses to act for its worker, if any. */
   get writeRefusalError(): AppError | undefined {
     const { daemon, workers } = this.#context;
     const ownState = workers.stateOf(daemon.nodeId);

@@ -10,8 +10,8 @@ import { GLOBAL_CLUSTER, hasLocalFleet, readFleet } from "@patina/operator";
 import { DEFAULT_DIRECTORIES } from "@patina/provisioning";
 
 /**
- * Returns the URL of this host's worker, or else of the first worker of the `npm start` fleet. The user's context is
- * never used, because it may point at another worker.
+ * Returns the URL of this host's worker if there is exactly one, or else of the first worker of the `npm start` fleet.
+ * The address saved by `patina context` is never used, because it may point at another worker.
  */
 export function localAgent(): string {
   const [socket, ...others] = localSockets().filter(({ cluster }) => cluster !== GLOBAL_CLUSTER);

@@ -11,7 +11,7 @@ export function etagOf(tag: string): string {
   return `"${tag}"`;
 }
 
-/** The condition of a request. Throws `bad-request` for headers that no write can satisfy. */
+/** The condition of a request. Throws `bad-request` for malformed, unsupported or contradictory headers. */
 export function conditionOf(c: Context): RowCondition | undefined {
   const match = c.req.header("if-match")?.trim();
   const noneMatch = c.req.header("if-none-match")?.trim();

@@ -13,7 +13,7 @@ const objectSchema = z.record(z.string(), z.json());
 /** Stands for the text of a record that is archived or fails authentication. It is invalid JSON, like other damage. */
 export const UNREADABLE_TEXT = "";
 
-/** Reads a record as text. Returns undefined if it is missing, and `UNREADABLE_TEXT` if it cannot be read. */
+/** Returns undefined for a missing record, and `UNREADABLE_TEXT` for an unreadable one. Throws if the store fails. */
 export async function readRecordText(objects: ObjectStore, key: string): Promise<string | undefined> {
   try {
     const bytes = await objects.get(key);
@@ -25,7 +25,7 @@ export async function readRecordText(objects: ObjectStore, key: string): Promise
   }
 }
 
-/** Parses JSON. Returns undefined if the text is not valid JSON. */
+/** Returns undefined if the text is not valid JSON. */
 export function tryParseJsonText(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -8,7 +8,7 @@ import { noticeKey, noticePrefix } from "./keys.js";
 import { readRecordText, UNREADABLE_TEXT } from "./record-text.js";
 import { readSpare, type Spare } from "./spare.js";
 
-/** The content of every notice. Only the notice's key says which host is revoked. */
+/** The content of every notice. Only the notice's object key (its path) says which host is revoked. */
 export const NOTICE = '{"fmt":1}';
 
 export async function postRevocationNotices(
@@ -33,6 +33,7 @@ export async function hasRevocationNotice(
 ): Promise<boolean> {
   const key = noticeKey(cluster, node);
   const text = await readRecordText(objects, key);
+  // A notice that fails authentication is read as `UNREADABLE_TEXT`.
   const hasAuthenticNotice = text !== undefined && text !== UNREADABLE_TEXT;
   if (hasAuthenticNotice) return true;
   // The notice is missing or unreadable, which proves nothing: a real notice may have expired from the bucket, and an

@@ -89,7 +89,8 @@ export class Maintenance {
   async #shortenLogIfDue(): Promise<void> {
     const work = this.#walMonitor.tick();
     if (work === "nothing") return;
-    // `mustStartOver` is false if a running query still needs old pages. The second step is then left to a later tick.
+    // If step 1 completes, the thread waits for step 2, and says so with `mustStartOver`. Step 1 cannot complete while
+    // a running query still needs old pages, and step 2 is then left to a later tick.
     const { mustStartOver } = (await this.#logThread.ask({ kind: "write-back" })) as WrittenBack;
     const truncates = work === "write-back-and-shrink" || this.#walMonitor.isFileTooLong();
     if (!mustStartOver) return;

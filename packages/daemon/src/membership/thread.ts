@@ -1,7 +1,8 @@
 /**
  * The main thread's handle on the membership thread (`membership.worker.ts`), which detects failed members with UDP
  * probes. `AgentDriver` uses it to start and stop the thread, to send it commands, and to receive changes of members'
- * states. It also writes the heartbeat by which that thread's watchdog knows that the main thread is not blocked.
+ * states. It also writes a heartbeat to shared memory (the `BlackBox`), by which that thread's watchdog knows that the
+ * main thread is not blocked.
  */
 import { Worker } from "node:worker_threads";
 import type { AgentEvent, MemberInput, RefusedInput } from "@patina/replication";
@@ -75,8 +76,8 @@ export class MembershipThread {
   }
 
   /**
-   * Tells the thread that a member's host has refused a connection, or asks it to contact an address that a router has
-   * named.
+   * Tells the thread that a member's host has refused a connection (`unreachable`), or asks it to contact an address
+   * that a router has named (`call`).
    */
   tell(message: Extract<ToMembership, { kind: "unreachable" | "call" }>): void {
     this.#post(message);

@@ -23,7 +23,7 @@ export function collectWithinLimits(changed: Iterable<PendingRow>, limits: Datab
   return pending;
 }
 
-/** Checks a complete list of rows, so its errors can state the exact size. Throws the same codes as `collectWithinLimits`. */
+/** Throws like `collectWithinLimits`, but takes a complete list of rows, so its errors can state the exact size. */
 export function checkLimits(pending: readonly PendingRow[], limits: DatabaseLimits): void {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   if (pending.length > transactionRowsMax)

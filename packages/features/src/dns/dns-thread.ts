@@ -31,10 +31,11 @@ const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 24 };
 /** Throws `port-in-use` and `config-invalid`. */
 export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {
   const { address, config, onFault, program = new URL("./dns.worker.js", import.meta.url) } = options;
+  // The threads share two cells: this thread sets `isOff`, and the DNS thread counts omitted machines in `leftOut`.
   const isOff = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const leftOut = new BigUint64Array(new SharedArrayBuffer(BigUint64Array.BYTES_PER_ELEMENT));
-  const followSwitch = (): void => void Atomics.store(isOff, 0, Number(options.isOff()));
-  followSwitch();
+  const syncOffSwitch = (): void => void Atomics.store(isOff, 0, Number(options.isOff()));
+  syncOffSwitch();
 
   const { port1, port2: port } = new MessageChannel();
   const workerData: DnsThreadData = { address, config, port, isOff, leftOut };
@@ -59,9 +60,9 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
     throw thrown;
   }
   // The switch may have changed while the thread was starting.
-  followSwitch();
+  syncOffSwitch();
   return {
-    syncOffSwitch: followSwitch,
+    syncOffSwitch,
     takeOmittedMachineCount: () => Number(Atomics.exchange(leftOut, 0, 0n)),
     close,
   };

@@ -16,6 +16,7 @@ export class NameUpdates {
     this.#states.set(key, { meaning: JSON.stringify(meaning), isCurrent: false });
   }
 
+  /** Pass false when the name's app has changed, so that the next query for the name asks the main thread again. */
   setCurrent(key: Bytes, isCurrent: boolean): void {
     const unsentMeaning = this.#states.get(key)?.meaning;
     this.#states.set(key, { meaning: unsentMeaning, isCurrent });

@@ -111,8 +111,8 @@ export function clonedDiskError(node: NodeId, elsewhere: string): AppError {
 
 /**
  * Returns the error details that tell the enrolling host whether to retry. It retries if they name a `member`: a
- * running agent, which may be shutting down or may just have crashed, so that its name and address become free. Those
- * of a host in the fleet list never do.
+ * running agent, which may be shutting down or may just have crashed, so that its name and address become free. A host
+ * in the fleet list keeps both even while it is down, so retrying would not help.
  */
 function retryDetails({ node }: Holder): Record<string, string> {
   return node === undefined ? {} : { member: node };

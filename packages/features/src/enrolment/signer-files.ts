@@ -53,7 +53,7 @@ export async function readSignerFiles(daemon: Daemon, paths: Paths): Promise<Fil
     const fleet = fleetFile.parse(JSON.parse(await readSecret(paths.fleet, "signer.fleet")));
     const authority = openAuthorityFile(await readSecret(paths.authority, "signer.authority"), paths.authority);
     const ca = await readFile(gossip.tls.ca, "utf8");
-    const routers = await readFile(join(api.authorities, "global.crt"), "utf8");
+    const routers = await readFile(join(api.authorities, "global.crt"), "utf8"); // The global index servers' CA.
     const signers = fleet.machines.flatMap((each) =>
       each.cluster === cluster.name && each.signer === true ? each.api : [],
     );

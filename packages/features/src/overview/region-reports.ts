@@ -23,7 +23,6 @@ export type ReportDetail = "summary" | "with-workers";
 
 export class RegionReports {
   readonly #source: FleetSource;
-  /** A `CachedRequest` keeps a request's last result. Its `refreshIfDue(ms)` asks again if that is due, and waits at most `ms`. */
   readonly #reports = new LRUCache<string, CachedRequest<ClusterReport>>({ max: KEPT_MAX });
 
   constructor(source: FleetSource) {
@@ -44,14 +43,14 @@ export class RegionReports {
     const { last, ageMs, pendingMs } = latestReport;
     // Without an error, a region still counts as unreachable if the current request is taking too long, or if the
     // router has lost contact with it and the last report is old.
-    const isSilent = pendingMs > UNREACHABLE_AFTER_MS || (agents.isLost(region) && ageMs > UNREACHABLE_AFTER_MS);
+    const isUnreachable = pendingMs > UNREACHABLE_AFTER_MS || (agents.isLost(region) && ageMs > UNREACHABLE_AFTER_MS);
     return {
       report: last === undefined ? null : { ...last.value, ageMs: Math.round(ageMs), tookMs: last.tookMs },
-      failure: latestReport.failure ?? (isSilent ? "no agent answers in time" : null),
+      failure: latestReport.failure ?? (isUnreachable ? "no agent answers in time" : null),
     };
   }
 
-  /** Sends a request to a region. Returns undefined without trying if the region is down. */
+  /** Sends a request to a region. Returns undefined without trying if the region is unreachable. */
   async askIfReachable<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
     const { failure } = await this.latest(region, "summary");
     // A grade other than `fresh` means that the region's heartbeat is overdue.

@@ -59,7 +59,7 @@ function titleOf({ kind, method }: Check, target: string): string {
   return `HTTP ${method} ${target.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//")}`;
 }
 
-/** `dial` fails with one error for each address that it tried. The first is for the best address. */
+/** A failed connection has one error for each address that was tried. The first is for the best address. */
 function reasonOf(thrown: unknown): string {
   return thrown instanceof AggregateError ? reasonOf(thrown.errors[0]) : messageOf(thrown);
 }

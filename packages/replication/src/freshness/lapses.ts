@@ -28,7 +28,7 @@ export class Lapses {
    *
    * Suppose that the member's disk recovers, so the member marks its services as failed and withdraws the lapse. If the
    * lapse ended here before that write arrived, the failed services would get traffic. A withdrawn lapse therefore
-   * stays in effect until `latestWrite` is among the `receivedWrites`.
+   * stays in effect, marked with a `withdrawalVersion`, until the member's `latestWrite` is among the `receivedWrites`.
    */
   onReport(
     node: NodeId,
@@ -64,12 +64,15 @@ export class Lapses {
     }
   }
 
-  /** Updates `asked`, and drops the forwarded reports that nobody has repeated since `cutoffMs`. Call it each round. */
+  /**
+   * Call this each round. It deletes a forwarded report that nobody has repeated since `cutoffMs`, unless the report's
+   * member was down at some point in that time.
+   */
   onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, cutoffMs: number): void {
     this.asked = asked;
     this.#expiryCutoffMs = cutoffMs;
     for (const [node, report] of this.#reports) {
-      // A member that is down cannot repeat its report, but may only be restarting. Keep its report from expiring.
+      // A member that is down cannot repeat its report, but may only be restarting. Keep its report for now.
       if (isDown(node)) {
         this.#reports.set(node, { ...report, downMs: nowMs });
         continue;

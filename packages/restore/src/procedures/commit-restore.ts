@@ -1,7 +1,7 @@
 /**
- * Builds the database from which a restored cluster will start (its type is `InitialDatabase`), has the operator confirm the
- * plan, and commits the restore. The database has the backup's data, but preserves the running agents' current API
- * tokens and worker drains. A rebuild of the global app index also preserves the user's tables.
+ * Builds the database from which a restored cluster will start, has the operator confirm the plan, and commits the
+ * restore. The database has the backup's data, but preserves the running agents' current API tokens and worker drains.
+ * If the global app index is recreated from the regions instead of a backup, the user's tables are preserved too.
  */
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { openNextGeneration } from "./generations.js";
@@ -25,7 +25,7 @@ export async function buildAndCommit(
   generation: number,
 ): Promise<RestorePlan> {
   const { fleet, cluster, say } = restore;
-  const keepsUserTables = restore.from === undefined; // A rebuild of the global index names no checkpoint to restore.
+  const keepsUserTables = restore.from === undefined; // Without a checkpoint, the global index is being recreated.
   // `ordersDigest` changes with an agent's tokens and drains, and `userDataDigest` with the user's tables.
   const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
     ordersDigest + (keepsUserTables ? userDataDigest : "");
@@ -38,16 +38,16 @@ export async function buildAndCommit(
     restore,
     storeWithFixedList,
     { running, generation },
-    async (opening) => {
-      const plan = await planOf(restore, opening, running, generation);
+    async (database) => {
+      const plan = await planOf(restore, database, running, generation);
       if (restore.isDryRun === true) return { plan };
       await restore.confirm?.(plan);
-      // Somebody may have revoked a token while the operator was reading the plan, and the built database would make that
-      // token valid again. So fetch the agents' state again, and rebuild if the preserved data has changed.
+      // Somebody may have revoked a token while the operator was reading the plan, and the built database would make
+      // that token valid again. So fetch the agents' state again, and rebuild if the preserved data has changed.
       const runningNow = running.length > 0 ? await findRunningAgents(fleet, cluster) : running;
       const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
       if (isOutdated) return { retryWith: runningNow };
-      await commit(restore, objects, opening, plan);
+      await commit(restore, objects, database, plan);
       return { plan };
     },
   );
@@ -55,9 +55,9 @@ export async function buildAndCommit(
 
   // The second build is committed without another confirmation.
   say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return withInitialDatabase(restore, storeWithFixedList, { running: first.retryWith, generation }, async (opening) => {
-    const plan = await planOf(restore, opening, first.retryWith, generation);
-    await commit(restore, objects, opening, plan);
+  return withInitialDatabase(restore, storeWithFixedList, { running: first.retryWith, generation }, async (rebuilt) => {
+    const plan = await planOf(restore, rebuilt, first.retryWith, generation);
+    await commit(restore, objects, rebuilt, plan);
     return plan;
   });
 }
@@ -69,13 +69,13 @@ export async function buildAndCommit(
 async function commit(
   restore: RestoreCluster,
   objects: ObjectStore,
-  opening: InitialDatabase,
+  database: InitialDatabase,
   plan: RestorePlan,
 ): Promise<void> {
   const { say } = restore;
   const { generation } = plan;
   say(`storing it in ${objects.url}`);
-  const manifest = await uploadInitialDatabase(objects, opening);
+  const manifest = await uploadInitialDatabase(objects, database);
   say(`opening generation ${generation}`);
   restore.onStage?.("opening", generation);
   await openNextGeneration(restore, objects, manifest, plan);

@@ -1,7 +1,10 @@
 /**
- * Caches the message with an app's whole state, which each new subscriber needs. A change to the app normally discards
- * the message. A long message is so costly to serialise that it outlives changes: if 100 workers subscribe to a large,
- * busy app within seconds, all get the same whole state, and then a patch.
+ * Caches the message with an app's whole state, which each new subscriber needs. There are two ways to keep it:
+ *
+ * - Normally, the message is kept until the app changes.
+ * - A message so long that it is sent in pieces is costly to serialise. If a patch can bring it up to date, it is kept
+ *   until a timeout instead. So if 100 workers subscribe to a large, busy app within seconds, all get the same whole
+ *   state, and then a patch.
  */
 import type { Clock } from "../clock.js";
 
@@ -16,7 +19,7 @@ interface Message<Version> {
 /** Subscribers that arrive within this time share the pieces of one version, even if the app changes meanwhile. */
 const PIECES_KEEP_MS = 10_000;
 
-/** A patch is possible only between two versions of the app that are both marked `isBase`. */
+/** `isBase` marks a version of the app that subscribers store. A patch is possible only between two such versions. */
 export class WholeStateCache<Version extends { readonly isBase: boolean }> {
   readonly #clock: Clock;
   #keptUntilChange: Text | undefined;
@@ -28,7 +31,6 @@ export class WholeStateCache<Version extends { readonly isBase: boolean }> {
 
   store(version: Version, text: Text): void {
     const isInPieces = typeof text !== "string";
-    // An outdated state is useful only if a patch can bring it up to date.
     if (isInPieces && version.isBase) {
       this.#keptUntilTimeout = { text, version };
       this.#clock.after(PIECES_KEEP_MS, () => (this.#keptUntilTimeout = undefined));
@@ -43,7 +45,7 @@ export class WholeStateCache<Version extends { readonly isBase: boolean }> {
     return this.#keptUntilChange === undefined ? undefined : { text: this.#keptUntilChange, version: present };
   }
 
-  /** Call it when the app has a new version. */
+  /** Call it when the app has a new version. A message that is kept until its timeout is not affected. */
   invalidate(): void {
     this.#keptUntilChange = undefined;
   }

@@ -45,6 +45,7 @@ export class Result {
     this.#batches = rows.batches;
   }
 
+  /** Buffers whole batches until `bytesMax` is reached. If all rows fit, this frees the query process early. */
   async readAhead(bytesMax: number): Promise<void> {
     for (let bytes = 0; bytes < bytesMax;) {
       const batch = await this.#batches.next();
@@ -57,7 +58,7 @@ export class Result {
   /** Sends up to `rowsMax` rows, followed by CommandComplete, or by PortalSuspended if there may be more. */
   async send(wire: Wire, formats: readonly number[], rowsMax: number): Promise<void> {
     for (let sent = 0; sent < rowsMax;) {
-      if (this.#ahead.length === 0) await this.readAhead(1);
+      if (this.#ahead.length === 0) await this.readAhead(1); // A limit of one byte reads a single batch.
       const [batch] = this.#ahead;
       if (batch === undefined) return wire.send(message("C", text(`SELECT ${sent}`)));
       const lines = batch.splice(0, rowsMax - sent);

@@ -63,7 +63,7 @@ class PageBudget {
 /**
  * Reads one page of the wanted parts. Withdrawn rows come first, so that an app which is published again meanwhile
  * still appears among the live rows. The cursor `next` says where to resume: `withdrawn:web` after that app's
- * tombstone, and `row:120` after that live row. Between batches, `slices.next()` lets other requests run.
+ * withdrawn row, and `row:120` after the live row with that rowid.
  */
 async function pageOfWantedParts(c: Context, index: IndexRows): Promise<IndexPage> {
   const slices = new Slices();

@@ -26,9 +26,9 @@ export class WorkerHealth {
   readonly #states = new Map<string, HostState>();
   readonly #absences = new Map<string, NodeAbsence | undefined>();
 
-  /** `surelySilent` lists the nodes that were definitely down during this agent's last run. */
-  constructor(surelySilent: readonly string[] = []) {
-    this.#presences = new HostPresences(surelySilent);
+  /** `downInLastRun` is the list that this agent saved from `definitelyDownNodes` before its restart. */
+  constructor(downInLastRun: readonly string[] = []) {
+    this.#presences = new HostPresences(downInLastRun);
   }
 
   /**
@@ -63,7 +63,7 @@ export class WorkerHealth {
     return { sinceMs, isRecorded: isAbsenceRecorded(host) };
   }
 
-  /** The nodes that are definitely down. The agent saves this list for its next run. */
+  /** The agent saves this list for its next run. */
   get definitelyDownNodes(): readonly string[] {
     return this.#presences.definitelyDown.list();
   }

@@ -35,14 +35,13 @@ export interface Effect {
 
 const NAMED_MAX = 20;
 
-/** Adds `--dry-run` and `--force`. The parameter `force` is the help text for the latter. */
-export function withDryRunAndForce(command: Command, force: string): Command {
+export function withDryRunAndForce(command: Command, forceHelp: string): Command {
   return command
     .option(
       "--dry-run",
       "only show which apps would lose their last endpoint, and which Consul names would stop resolving",
     )
-    .option("--force", force);
+    .option("--force", forceHelp);
 }
 
 /**

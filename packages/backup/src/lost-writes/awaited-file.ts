@@ -1,7 +1,8 @@
 /**
  * An agent may find a checkpoint (backup) with writes that it lacks, for example one that a partitioned host took. The
  * agent must keep track of that checkpoint until the writes arrive. After a restart it would not find the checkpoint
- * again, because it scans only the newest ones, so it saves the ids in a file in its data directory.
+ * again, because it scans only the newest ones, so it saves the ids in a file in its data directory. Of each series of
+ * such checkpoints, only the last one (the "tip") is saved.
  *
  * The ids cannot go under `lost/` in the object store instead, because agents of 0.3.0 report every record there as
  * data loss, although these writes may still arrive.

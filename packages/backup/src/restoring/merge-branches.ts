@@ -3,7 +3,7 @@
  * are several branches if, for example, both sides of a network partition took checkpoints.
  *
  * `guard` has divided the branches into trusted and refused ones. It refuses a branch if, for example, an operator has
- * revoked the branch's host. `mergeBranches` merges the trusted branches, and `rescueTrustedWrites` parts of the refused ones.
+ * revoked the branch's host. The trusted branches are merged whole, and the refused ones only in part.
  */
 import type { Branches } from "@patina/checkpoint";
 import { copyTokens, mergeImages, mergeOrigins } from "@patina/database";
@@ -12,8 +12,8 @@ import { type TrustedChainSearch, tipOf } from "./guarded-search.js";
 import { type TemporaryRestoreOptions, withTemporaryRestore } from "./restore-aside.js";
 
 /**
- * Merges all branches into `databasePath`, which must already hold the first branch. `withTemporaryRestore` restores each
- * further branch to a temporary file. Throws the errors of `withTemporaryRestore` and `guard.assertStillTrusted`.
+ * Merges the trusted branches into `databasePath`, which must already hold the first branch. Throws the errors of
+ * `withTemporaryRestore` and `guard.assertStillTrusted`.
  */
 export async function mergeBranches(
   databasePath: string,

@@ -50,7 +50,7 @@ export async function restoreGeneration(
   // Just after an operator's restore, the seeds may still have their old data. A checkpoint of this generation, even a
   // damaged one, shows that a member has already restored the new data. Only then may the agent copy from its seeds.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
-  const isConfiguredToCopy = !start.bootstrap;
+  const isConfiguredToCopy = !start.bootstrap; // With `bootstrap`, the agent tries the backup before its seeds.
   if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
 
   const restore = { start, objects, operatorRestore, nowMs, fence, search, mayCopyFromSeeds };

@@ -6,4 +6,5 @@ import { serveOneRequest } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { type BaseRequest, takeBase } from "./base.js";
 
+// With `isForAgent`, backups continue even if the store ignores conditional writes. Commands refuse such a store.
 serveOneRequest(async (request: BaseRequest) => takeBase(await openStore(request, { isForAgent: true }), request));

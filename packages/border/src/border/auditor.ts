@@ -24,7 +24,7 @@ export class Auditor {
   readonly #keeper: SummaryKeeper;
   /** Queues the rows to publish, and chooses the router for the next request. */
   readonly #outbox: Outbox;
-  /** Builds the audit's requests. It remembers the request in flight (`requestInFlight`) and the remaining rounds. */
+  /** Builds the audit's requests. It remembers the request in flight and the remaining rounds. */
   readonly #rounds: AuditRounds;
   /** Collects requests and timers for the caller to perform. This class does no I/O. */
   readonly #effects: EffectQueue;
@@ -45,7 +45,6 @@ export class Auditor {
   /** Abandons any running audit. Call it when this agent starts or stops publishing. */
   reset({ isEnabled }: { readonly isEnabled: boolean }): void {
     this.#isEnabled = isEnabled;
-    // Make `indexAudit` forget the removals that the abandoned audit had postponed.
     this.#keeper.state?.indexAudit.forgetDeferredRemovals();
     this.#rounds.discardRemaining();
     this.#effects.cancelTimer("audit");
@@ -66,7 +65,7 @@ export class Auditor {
     }
     this.#isAuditWaiting = false;
     this.#auditedMs = now.monotonicMs;
-    // Rows that are still in the outbox will differ from the index, but need no repair. Make `indexAudit` skip them.
+    // Rows that are still in the outbox will differ from the index, but need no repair.
     state.indexAudit.skipUnsentApps(this.#outbox.apps());
     this.#effects.push(this.#rounds.startNextRequest(this.#outbox.preferredRouter, state.summary));
     this.#effects.wakeAfter("audit", this.#config.auditMs, now);
@@ -91,7 +90,7 @@ export class Auditor {
   onIndex(rows: readonly IndexedRow[], now: Now): void {
     const request = this.#rounds.requestInFlight;
     if (request?.kind !== "read-index") return;
-    // `tryCompleteRound` marks the round as done. It returns false if `reset` has abandoned the audit since the request.
+    // This is false if `reset` has abandoned the audit since the request.
     const isRoundCurrent = this.#rounds.tryCompleteRound();
     if (!isRoundCurrent || this.#keeper.state === undefined) return;
     const { pending, summary, indexAudit } = this.#keeper.state;

@@ -12,7 +12,10 @@ import { newestUnlessFutureDated } from "./future-dated.js";
 import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
 import { INITIAL_CHECKPOINT_GENERATION } from "./keys.js";
 
-/** Returns the checkpoint's id, or undefined if there is none. An undefined `atMs` means now. */
+/**
+ * Returns the checkpoint's id. An undefined `atMs` means now. If no checkpoint fits, the result is normally undefined,
+ * but `checkpoint-unknown` is thrown if the cause is that the current generation began empty.
+ */
 export async function checkpointAtTime(
   objects: ObjectStore,
   cluster: string,

@@ -67,7 +67,7 @@ export async function addRecords(
   return written;
 }
 
-/** Whether writing this object may create the store's key. If two processes write it at once, only one may succeed. */
+/** Writing the first record may create the store's key. If two processes write it at once, only one may succeed. */
 export function isFirstKeyRecord(object: string): boolean {
   return object === recordName(1);
 }

@@ -54,7 +54,7 @@ export function watchFindings(
         futureStampsFault(driver.database, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
-      "refused-checkpoint": () => checkpoints?.status.failedAttemptWarning, // Only a warning: a checkpoint was not written.
+      "refused-checkpoint": () => checkpoints?.status.failedAttemptWarning,
       "overwriting-store": () => agentStore?.createOnly.fault, // The store ignores conditional writes.
       "former-store": () => agentStore?.outdatedSetting, // The configuration names the fleet's previous store.
       "ignored-proxy": () => agentStore?.ignoredProxy, // The host has an HTTP proxy that the agent does not use.

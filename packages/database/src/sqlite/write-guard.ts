@@ -35,14 +35,12 @@ export class WriteGuard {
     return this.#failure?.error;
   }
 
-  /**
-   * Whether the error is caused by the current disk failure rather than by corruption, so that reads are still safe.
-   */
+  /** If true, the error does not indicate corruption, so reads are still safe. */
   isCausedByDiskFailure(error: AppError): boolean {
     return this.trouble !== undefined && (error === this.failure || classifyDiskFailure(error) !== undefined);
   }
 
-  /** Refuses writes with this error until the file is reopened. */
+  /** `doubtful` means that the file's contents are uncertain. Unlike `full`, it cannot be cleared by `resume`. */
   refuseWritesUntilReopen(error: AppError): void {
     this.#failure = { error, trouble: "doubtful" };
   }

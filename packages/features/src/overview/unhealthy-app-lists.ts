@@ -19,7 +19,7 @@ export interface AppListSource extends Pick<FleetSource, "map" | "indexedRegions
 export class UnhealthyAppLists {
   readonly #source: AppListSource;
   readonly #unreachableApps: UnreachableApps;
-  /** Each region's last response. `refreshIfDue(ms)` asks again if that is due, and waits at most `ms`. */
+  /** Each region's last response. `refreshIfDue(ms)` waits at most `ms` for a new response. */
   readonly #responses = new LRUCache<string, CachedRequest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
 
   constructor(source: AppListSource) {

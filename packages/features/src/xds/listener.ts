@@ -96,7 +96,7 @@ async function admit(
     from: socket.remoteAddress,
     to: socket.localAddress,
     socket,
-    held: stream,
+    held: stream, // The stream is destroyed if its credential becomes invalid later.
   };
   return auth.admit(request, { right: "discover", route: "xDS", checksApps: true });
 }

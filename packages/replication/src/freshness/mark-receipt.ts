@@ -4,7 +4,10 @@
  * the "watermark" of `b` advances to 10:00.
  *
  * A response has a mark about the peer itself, and may have marks about third members. In a large cluster, this agent
- * depends on those, because it can ask only some members directly (`askable`).
+ * depends on those, because it can ask only some members directly (`askable`). If the peer is itself behind, some of
+ * its marks about third members are ignored; `applyMarks` explains why.
+ *
+ * In the example, `origin` is the database of `b`, `head` is 42, and `ageMs` is the time that has passed since 10:00.
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -34,7 +37,10 @@ export function recordResponse(state: MonitorState, response: PeerResponse): voi
   startMeasuringRecentWriters(state, response);
 }
 
-/** Stores the lags that the peer reports. `isLate` means that a member's writes reach the peer late, by `ageMs`. */
+/**
+ * Stores the lags that the peer reports. `isLate` means that the peer is still waiting for a newer mark from `b`, or
+ * for its versions. The peer may then lack all that `b` has written since 10:00, so its lag is the mark's age.
+ */
 function recordReportedLags({ agent, members, lagReports }: MonitorState, response: PeerResponse): void {
   const { from: reporter, frame } = response;
   const lagsMs = new Map<NodeId, number>();
@@ -42,7 +48,7 @@ function recordReportedLags({ agent, members, lagReports }: MonitorState, respon
     if (isLate !== true) continue;
     const node = originNode(origin);
     lagsMs.set(node, ageMs);
-    // In a large cluster (`isLargeCluster`), this agent may be unable to ask the late member. To learn when the lag ends,
+    // In a large cluster, this agent may be unable to ask the late member. To learn when the lag ends,
     // ask the reporter again in the next round.
     const reliesOnReport = agent.delivery.isLargeCluster && !members.askable.has(node);
     if (reliesOnReport) members.askNextRound(reporter);
@@ -50,10 +56,7 @@ function recordReportedLags({ agent, members, lagReports }: MonitorState, respon
   lagReports.note(reporter, lagsMs);
 }
 
-/**
- * Passes each mark to its member's watermark. A mark says that `head` was the latest version of the member's database
- * (`origin`), `ageMs` before the request.
- */
+/** Passes the marks to their members' watermarks. */
 function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, askedMs, nowMs }: PeerResponse): void {
   const { database } = agent;
   for (const { origin, head, ageMs, isLate } of frame.marks) {
@@ -68,16 +71,18 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
     const isAwaitingMember = watermark.outstandingSinceMs !== undefined;
     if (!isAwaitingMember) continue;
 
-    // Suppose that a wrong MTU blocks rows, but lets these small responses through. The peer falls behind (`isStale`),
-    // yet can still say "`b` is at version 42". If `b` is idle, 42 arrived here long ago, so its watermark would keep
-    // advancing, and hide the fault. Such a mark therefore counts only if its version has yet to get through.
+    // An advancing watermark also suggests that replication works, which a peer that is behind (`isStale`) puts in
+    // doubt. Suppose that a wrong MTU blocks rows, but lets these small responses through:
+    // - If version 42 arrived long ago, the mark would advance the watermark at once, and hide the fault. Skip it.
+    // - If version 42 is missing, the mark takes effect only once rows get through again. Keep it.
     const isThirdMember = node !== from;
     const isSecondHandFromStalePeer = frame.isStale && isThirdMember;
     if (isSecondHandFromStalePeer && latestVersion(database, origin) >= head) continue;
 
-    // The peer has the third member's version, so from now on this agent could fetch that version from the peer.
+    // The peer has the third member's version, so from now on this agent could fetch that version from the peer. If
+    // the version nevertheless stays missing, the evaluator takes that as a sign that this replica is at fault.
     const availableAtPeerSinceMs = isThirdMember ? nowMs : undefined;
-    watermark.queueAnnouncement({ origin, head, atMs }, availableAtPeerSinceMs); // Queues the mark.
+    watermark.queueAnnouncement({ origin, head, atMs }, availableAtPeerSinceMs);
     watermark.advance(database.held, nowMs); // Applies the queued marks whose versions are here.
   }
 }

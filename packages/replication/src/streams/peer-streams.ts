@@ -143,7 +143,7 @@ export class PeerStreams {
     return stream?.isReady === true ? stream.node : undefined;
   }
 
-  /** Handles a greeting. Returns the node if the stream is now ready, or the reason why it was rejected and closed. */
+  /** Handles a greeting. `node` is set if the stream is now ready, and `refused` if the greeting was invalid. */
   onHello(
     id: StreamId,
     hello: Extract<Frame, { kind: "hello" }>,
@@ -196,7 +196,6 @@ export class PeerStreams {
     return this.#streams.get(id)?.hasOwnNodeId === true;
   }
 
-  /** Whether this agent has rejected the stream by calling `refuse`. */
   isRefusedByUs(id: StreamId): boolean {
     return this.#streams.get(id)?.isRefused === true;
   }
@@ -270,7 +269,8 @@ export class PeerStreams {
 
   /**
    * Sends a frame to the node. The frame is dropped if there is no stream or its queue (lane) is full. That is safe,
-   * because the periodic comparison of versions recovers lost changes.
+   * because the periodic comparison of versions recovers lost changes. Set `isContinuation` for all but the first frame
+   * of a message, so that the message is queued or dropped as a whole.
    */
   send(node: NodeId, lane: Lane, bytes: Uint8Array, isContinuation = false): Effect[] {
     const stream = this.#readyStreamTo(node);

@@ -60,7 +60,7 @@ class Inbox {
   readonly #reader: FeedReader;
   readonly #frames: Frames;
   #messages: string[] = [];
-  /** Where the next line of the first text begins. */
+  /** Where the next line of the first message begins. */
   #lineStart = 0;
   /** Time that requests have taken since the last pause. Many short messages may arrive at once. */
   #workedMs = 0;

@@ -6,7 +6,8 @@
  * A transfer runs to its end even if its content is outdated. The caller, `Outbox`, then sees that `changedMs` is set,
  * and sends the missing changes as a patch. The content can be outdated in two ways:
  * - The app changes during the transfer. `Outbox` then sets `changedMs`.
- * - The pieces were cached for another subscriber before the app's last change. `start` then sets `changedMs`.
+ * - The pieces were cached for another subscriber before the app's last change (`isEarlier`). `start` then sets
+ *   `changedMs`.
  */
 import type { PacedOutput } from "./paced-output.js";
 import type { AppVersion, OutgoingUpdate } from "./topic-messages.js";
@@ -52,7 +53,7 @@ export class Transfers {
       return undefined;
     }
     // An empty piece ends the message. With `state`, the subscriber serves the content to its clients. With `base`, it
-    // only stores the outdated content, and applies the next patch to it.
+    // only stores the content, which was outdated before the transfer began, and applies the next patch to it.
     this.#output.send(JSON.stringify({ piece: app, text: "", end: isEarlier ? "base" : "state" }));
     return transfer;
   }

@@ -36,8 +36,9 @@ function asCarriedOver(
   before: PreviousPart<FleetPart>,
   keepMs: number,
 ): KeptRegion | undefined {
-  // If the same router sent these machines and now omits them, it does so on purpose: they are too old, or a restore
-  // has replaced them. Machines that were already carried over came from an earlier router, so they may stay.
+  // If the same router (`isOfSameAgent`) sent these machines and now omits them, it does so on purpose: they are too
+  // old, or a restore has replaced them. Machines that were already carried over came from an earlier router, so they
+  // may stay.
   const wasCarriedOver = previous.ageMaxMs !== undefined;
   if (before.isOfSameAgent && !wasCarriedOver) return undefined;
 
@@ -47,8 +48,8 @@ function asCarriedOver(
   const hasAppLeftRegion = missingReason === undefined && next.blind !== true;
   if (hasAppLeftRegion) return undefined;
 
-  // A live region has aged only since the previous state was last known to be current (`before.ageMs`). A region that
-  // arrived with an age has been ageing ever since its arrival (`before.heldMs`).
+  // Suppose that the previous state arrived 60 s ago (`before.heldMs`), and was last known to be current 2 s ago
+  // (`before.ageMs`). If fra was live, its machines are now 2 s old. If they arrived 10 s old, they are now 70 s old.
   const wasLive = previous.ageMs === 0;
   const ageMs = wasLive ? before.ageMs : Math.ceil(previous.ageMs + before.heldMs);
   if (ageMs > keepMs) return undefined;
@@ -56,7 +57,7 @@ function asCarriedOver(
   const region = { ...previous };
   // Rows that have only the endpoint columns (`short`) are marked as incomplete if they join whole rows.
   if (before.part.short === true && next.short !== true) region.shortened = true;
-  // A lost region stays lost until some router has contact with it.
+  // The copy replaces the region's entry in `next`, so it must keep the router's report that the region is unreachable.
   if (next.regions.some((it) => it.region === previous.region && it.contact === "lost")) region.contact = "lost";
   const note = missingReason ?? "the router's map is incomplete";
   return { ...region, grade: "stale", source: "kept", ageMs, ageMaxMs: keepMs, note };

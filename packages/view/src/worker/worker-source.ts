@@ -109,7 +109,10 @@ export class WorkerSource implements ViewSource {
     return otherRegions(this.link, fromRouter, need, nowMs, this.#options);
   }
 
-  /** The reason that lookups give for the missing regions if the worker knows no router. */
+  /**
+   * The reason that lookups give for the missing regions if the worker knows no router. A standalone worker is
+   * configured without routers, but rules out other regions (`isWholeFleet`) only once its peers have confirmed that.
+   */
   get whyNoRouter(): string {
     return this.#options.own.isStandalone?.() === true
       ? "this worker is not in step with its peers, so it cannot answer for the whole fleet"

@@ -3,8 +3,8 @@
  * CAST, anything in parentheses, or a prefix operator with its argument. For example, `-a * f(b)` has the operands `-a`
  * and `f(b)`. `expressions.ts` calls this, and parses the operators between the operands.
  *
- * On the token cursor, `peekWord` peeks, `takeIf` consumes the given tokens if they come next, and `readThenExpect(end, read)` calls
- * `read` and then requires the token `end`.
+ * On the token cursor, `takeIf(a, b)` consumes the sequence `a b` if it comes next, while `takeOne(a, b)` consumes
+ * either token. `readThenExpect(end, read)` calls `read` first, although it is the second argument.
  */
 import { unsupported } from "../refusals.js";
 import { readCall } from "./calls.js";
@@ -62,7 +62,7 @@ function readParenthesized(parser: ExpressionParser): Expression {
 function readTypedLiteral(parser: ExpressionParser): Expression {
   const { cursor } = parser;
   const type = readTypeName(cursor);
-  let text = cursor.readName(); // `name` also accepts a quoted string.
+  let text = cursor.readName(); // `readName` also accepts a quoted string.
   if (type.name === "interval" && UNIT.test(cursor.peekWord())) {
     if (!/^-?\d+$/.test(text))
       throw unsupported("a unit after this interval", "Write it inside: interval '90 minutes'.");

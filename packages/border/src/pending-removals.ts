@@ -5,7 +5,7 @@
  * 1. Hold-down: the row waits a few seconds, so that a restart changes nothing. `Damping` lengthens the wait of an app
  *    that keeps disappearing.
  * 2. Due: the row waits for the `Brake`, which limits mass removals. If 500 of 1000 apps vanish at once, for example,
- *    the publisher's data is probably wrong, and all due rows are held.
+ *    the publisher's data is probably wrong, and the brake blocks all due rows.
  */
 import { Brake } from "./brake.js";
 import type { SummaryConfig } from "./config.js";
@@ -19,7 +19,7 @@ export class PendingRemovals {
   /** The end of each row's hold-down. */
   readonly #holdDown = new Map<Row, number>();
   readonly #due = new Set<Row>();
-  /** When an app last returned while others were held. */
+  /** When an app last returned while other removals were blocked. */
   #returnedMs = -Infinity;
 
   constructor(config: SummaryConfig) {
@@ -59,7 +59,10 @@ export class PendingRemovals {
     this.#due.delete(row);
   }
 
-  /** Call it when an app returns while others are held. More may follow, so removals pause for one hold-down. */
+  /**
+   * Call it when an app returns while other removals are blocked. More apps may return, so all removals pause for the
+   * length of one hold-down.
+   */
   pause(nowMs: number): void {
     this.#returnedMs = nowMs;
   }

@@ -50,7 +50,7 @@ export class Deletions {
     usualCutoff: Hlc,
     /** Replaces `usualCutoff` when there are too many tombstones. */
     cutoffIfMany: Hlc,
-    /** The transactions that this replica has. They are only recorded with the purge. */
+    /** The transactions that this replica has. They are only recorded, for `versionsHeldAtPurge`. */
     receivedHere = receivedByAll,
   ): void {
     const { origins, quarantine } = this.#context;
@@ -83,8 +83,9 @@ export class Deletions {
     this.collector.pause();
   }
 
-  // `latestPurgedVersions`, `horizon` and `settled` describe past purges. Suppose that version 9 of the writer `a` deleted
-  // a row at 10:00, and that this replica purged the tombstone when it had all of that writer's versions up to 40.
+  // `latestPurgedVersions`, `horizon` and `versionsHeldAtPurge` describe past purges. Suppose that version 9 of the
+  // writer `a` deleted a row at 10:00, and that this replica purged the tombstone when it had all of that writer's
+  // versions up to 40.
 
   /**
    * Returns each writer's latest version with a purged tombstone: `{a: 9}`. A peer that lacks version 9 can no longer

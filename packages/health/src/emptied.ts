@@ -81,6 +81,7 @@ function describeOne(app: EmptiedApp, where: string): Pick<Finding, "title" | "d
 }
 
 function describeSeveral(emptied: EmptiedApps, where: string): Pick<Finding, "title" | "detail"> {
+  // `isWhole` is false if a region had more emptied apps or changes than it reports.
   const howMany = `${emptied.isWhole ? "" : "At least "}${count(emptied.count, "app")}`;
   const examples = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
   return {

@@ -79,7 +79,7 @@ function bestFirst(a: HeaderCandidate, b: HeaderCandidate): number {
   return b.header.fields.length - a.header.fields.length;
 }
 
-/** Throws unless the record has a field for each name in the header. */
+/** Throws if the record is too large, has a syntax `problem`, or has the wrong number of fields for the header. */
 export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord): void {
   const { line, fields, bytes, problem, offset = 0 } = record;
   if (bytes.length > RECORD_BYTES_MAX) throw errorAtPosition({ line }, tooLarge("bad-request"));

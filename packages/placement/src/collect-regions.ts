@@ -1,7 +1,7 @@
 /**
- * To look up the app `web`, a router asks regions for their machines. It first asks those where the global index lists
- * `web` (`plan.asks`). If they have no healthy machine, it also asks those where the index may be outdated
- * (`plan.fallback`).
+ * To look up the app `web`, a router asks regions for their machines. The first round goes to those where the global
+ * index lists `web` (`plan.asks`). If they have no healthy machine, a second round goes to those where the index may be
+ * outdated (`plan.fallback`).
  *
  * This file turns the answers into the result's two lists: the `regions` that have the app, and the regions whose
  * answer is `missing`. An unreachable region is in both lists if a cache or the index shows that it has the app.

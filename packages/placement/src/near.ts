@@ -18,12 +18,12 @@ export interface Location {
 export type Near = string | Location;
 
 const EARTH_KM = 6371;
-/** Distances below this count as equal. */
+/** Distances are rounded down to a multiple of this, so that 110 km and 140 km count as equal. */
 const SAME_KM = 50;
 /** Round trips below this count as equal. */
 const SAME_MS = 4;
 
-/** In rough km; -1 for the named region itself, and infinity if a location is unknown. */
+/** In rounded km. It is 0 without `near`, -1 if `near` is this region, and Infinity if a location is unknown. */
 export function distanceTo(
   region: string,
   near: Near | undefined,
@@ -68,9 +68,9 @@ export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minor
 export function healthRankOf(region: Ranked): number {
   const contact = contactIn(region);
   const { source, class: cls } = region;
-  // The flaws are the digits of a binary number, so they add 8, 4, 2 and 1 to the rank.
-  const flaws = [source === "index", contact === "lost", cls === "standby", contact === "returning"];
-  return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
+  // The problems are the digits of a binary number, so they add 8, 4, 2 and 1 to the rank.
+  const problems = [source === "index", contact === "lost", cls === "standby", contact === "returning"];
+  return problems.reduce((rank, hasProblem) => 2 * rank + Number(hasProblem), 0);
 }
 
 /** Sorts an already ordered list again for a client at `near`, by problems and distance. Ties keep their order. */
@@ -85,7 +85,7 @@ export function nearestFirst<T extends Ranked>(
   return regions.toSorted((a, b) => healthRankOf(a) - healthRankOf(b) || distance(a) - distance(b));
 }
 
-/** Equal for round trips within a factor of two, and last if never measured. */
+/** Returns 0 for up to 4 ms, 1 for up to 8 ms, 2 for up to 16 ms, and so on. An unmeasured region ranks last. */
 export function rttRank(rttMs: number | undefined): number {
   return rttMs === undefined ? Infinity : Math.ceil(Math.log2(Math.max(SAME_MS, rttMs) / SAME_MS));
 }

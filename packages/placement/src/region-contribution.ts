@@ -1,6 +1,6 @@
 /**
- * Decides how one region appears in the result of a router's lookup. `mergeRegions` calls this for each planned request
- * (an `PlannedRequest`), `elapsedMs` after the plan was made. The best available source is used:
+ * Decides how one region appears in the result of a router's lookup. `collectRegions` calls this for each planned
+ * request (`ask`), `elapsedMs` after the plan was made. The best available source is used:
  *
  * 1. The region's answer, unless it predates a restore from backup. Each restore increases the region's `generation`.
  * 2. For an unreachable region, its last cached answer.
@@ -80,7 +80,7 @@ export function contributionFromIndex(plan: Plan, ask: PlannedRequest, note: str
   return { placed: entryFromIndex(plan, ask, ageMs, note), missing: { region, reason: note } };
 }
 
-/** Truncates the region to `max` machines, preferring healthy machines. */
+/** Prefers to keep healthy machines, and counts the removed machines in `leftOut`. */
 export function withAtMostMachines(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
   const instances = truncateMachines(placed, max, rules);
   const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;

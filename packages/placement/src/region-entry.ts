@@ -1,6 +1,6 @@
 /**
  * Builds one region's entry (`PlacedRegion`) in the result of a router's lookup. There is one function for each place
- * that the data can come from. `PlannedRequest` is the planned request, with what the router knew about the region beforehand:
+ * that the data can come from. `ask` is the planned request, with what the router knew about the region beforehand:
  *
  * - `class` is `serving` if the global index knows of a started machine there, and otherwise `standby`.
  * - `grade` is `fresh`, `stale` or `expired`, by the age of the region's last heartbeat.
@@ -47,7 +47,7 @@ export function entryFromIndex(plan: Plan, ask: PlannedRequest, ageMs: number, n
   return { region, class: ask.class, grade, ageMs, source: "index", instances: [], note, ...failoverFields(ask, plan) };
 }
 
-/** Only an answer of age 0 is live. An older one counts as cached (`kept`), even though the region is reachable. */
+/** An agent that is behind gives a stale answer. Otherwise, age 0 is live, and any older answer counts as cached. */
 function freshnessFields(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
   if (isBehind) return { grade: "stale", source: "region", note: BEHIND };
   return ageMs === 0 ? { grade: "live", source: "region" } : { grade: "fresh", source: "kept" };

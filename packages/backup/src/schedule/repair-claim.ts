@@ -1,5 +1,5 @@
 /**
- * Lets only one member replace a damaged base (full checkpoint), although several members may find the damage. Each
+ * Lets one member at a time replace a damaged base (full checkpoint), although several may find the damage. Each
  * member tries to create the same record, called a claim, in the object store. The winner takes the new base.
  */
 import { claimPeriod, partsOfId } from "@patina/checkpoint";

@@ -34,7 +34,7 @@ export async function readChunk(
   return { finding: contentOrFinding };
 }
 
-/** Compares sizes only. Undefined if the object that the manifest names, or a copy of it, has the right size. */
+/** Returns undefined if the object that the manifest names, or a copy of it, has the right size. */
 export async function findChunkSizeProblem(
   objects: ObjectStore,
   cluster: string,
@@ -50,10 +50,7 @@ export async function findChunkSizeProblem(
   return damaged(key, `${chunk.stored} bytes`, `${found.bytes} bytes`);
 }
 
-/**
- * The content and the description of an object if it is an intact copy of the chunk, however it was compressed;
- * undefined otherwise.
- */
+/** Tries each compression codec, and returns the content with a description (`described`) that fits this copy. */
 export async function readCopyIfIntact(
   objects: ObjectStore,
   key: string,

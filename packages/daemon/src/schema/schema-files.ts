@@ -25,12 +25,12 @@ export class SchemaFiles {
     this.#builtIn = builtIn;
   }
 
-  /** Reads the files again. Throws `schema-invalid`. */
+  /** Rereads the files, without any `DROP INDEX IF EXISTS`, which Patina does not need. Throws `schema-invalid`. */
   read(): string {
     return withoutDroppedIndexes(this.#paths === undefined ? this.#builtIn : readSchema(this.#paths));
   }
 
-  /** Like `read`, but also compiles the text, and returns an error instead of throwing it. */
+  /** Reports a failure in the result's `error`, instead of throwing. */
   tryReadAndParse(): FilesNow {
     const paths = this.#paths ?? [];
     try {

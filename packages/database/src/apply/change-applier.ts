@@ -5,7 +5,7 @@
  * 2. In a savepoint, merge each row, and append the keys of the rows that won to the change log.
  * 3. Update what a savepoint could not undo: the in-memory row count, clock and digest (the sum of all row hashes).
  *
- * A change that is rejected, for example because a row violates a CHECK, is stored in the quarantine, a table from
+ * A change that is rejected, for example because a row violates a CHECK, normally goes to the quarantine, a table from
  * which it can be retried. A row "wins" if its timestamp is later than that of the local row with the same key.
  */
 import { type Change, type ChangedRow, type HlcClock, messageOf, type OwnershipConflict } from "@patina/base";
@@ -63,7 +63,7 @@ export class ChangeApplier {
   /** Adds the change's effects to `batchEffects` and returns undefined, or returns why the change was rejected. */
   tryApply(change: Change, batchEffects: Effects, mode: ApplyMode): Refusal | undefined {
     const { db, origins, transactions, fence } = this.#parts;
-    // Rows name their writer (origin) by a number, which `getOrAssignIndex` assigns on first use. That must happen outside the
+    // Rows name their writer (origin) by a number, which is assigned on first use. That must happen outside the
     // savepoint, so that rolling the change back does not undo it.
     const origin = origins.getOrAssignIndex(change.origin, db);
     // The fence rejects writes that a restore has reverted.
@@ -103,6 +103,7 @@ export class ChangeApplier {
       effects.conflicts.push(...conflicts);
       if (merged === undefined) continue; // The row did not win against the stored one.
       written.push(merged);
+      // A row is not visible to readers if the local schema lacks its table.
       if (merged.visible !== undefined) effects.rows.push(merged.visible);
     }
     const keys = written.map(({ table, key }) => ({ table, key }));

@@ -57,7 +57,8 @@ export class SchemaMigrator {
 
   /**
    * Adopts the cluster's latest schema or, if none has been applied, the schema files. If that fails, the database
-   * keeps its stored schema. Throws if there is no stored schema to fall back on, and for fatal errors.
+   * keeps its stored schema. Throws if there is no stored schema to fall back on, for fatal errors, and if the database
+   * is too busy to adopt the files.
    */
   open(readFiles: () => Schema): Schema {
     const storedSql = readMeta(this.#db, "schema");
@@ -118,7 +119,7 @@ export class SchemaMigrator {
   }
 }
 
-/** Converts the error of a failed migration to `store-busy` if a retry may help, and otherwise to `schema-invalid`. */
+/** Keeps an `AppError`. Any other error becomes `store-busy` if a retry may help, and otherwise `schema-invalid`. */
 export function toMigrationError(thrown: unknown): AppError {
   const error = transactionError(thrown);
   if (thrown instanceof AppError || error.code === "store-busy") return error;

@@ -35,7 +35,7 @@ export interface AddressSet {
   readonly count: number;
 }
 
-/** One machine's SRV record. */
+/** `weight` is the machine's weight. The encoded `record` has the maximum weight until `withSrvWeight` replaces it. */
 export interface SrvRecord extends Weighted {
   /** Identifies the machine as `HOST PORT`. */
   readonly key: string;
@@ -105,10 +105,10 @@ export class Records {
 
   /** Returns the SRV records. A machine without a port gets none. */
   services(): SrvRecordSet {
-    return (this.#services ??= this.#encodeServices());
+    return (this.#services ??= this.#encodeSrvRecords());
   }
 
-  #encodeServices(): SrvRecordSet {
+  #encodeSrvRecords(): SrvRecordSet {
     const isNew = firstOccurrenceFilter();
     const byRegion = this.#regions.map(({ machines, seats }, position) =>
       machines.flatMap(({ host, port = 0, weight }) => {
@@ -117,11 +117,11 @@ export class Records {
         // Clients use only the lowest priority that works, so regions that split the traffic must have the same one.
         const splitsTraffic = seats !== undefined;
         const priority = splitsTraffic ? 0 : position;
-        const service = this.#encodeService(host, port, priority);
-        return service === undefined ? [] : [{ ...service, weight }];
+        const srv = this.#encodeSrvRecord(host, port, priority);
+        return srv === undefined ? [] : [{ ...srv, weight }];
       }),
     );
-    const isWeighted = byRegion.some((services) => services.some(({ weight }) => weight !== services[0]?.weight));
+    const isWeighted = byRegion.some((records) => records.some(({ weight }) => weight !== records[0]?.weight));
     const seats = this.#trafficSplit(byRegion);
     return { id: ++lastSetId, byRegion, seats, isWeighted, count: byRegion.flat().length };
   }
@@ -150,8 +150,8 @@ export class Records {
     };
   }
 
-  /** Encodes one SRV record. Returns undefined if the machine's host name is not valid in DNS. */
-  #encodeService(host: string, port: number, priority: number): Omit<SrvRecord, "weight"> | undefined {
+  /** Returns undefined if the machine's host name is not valid in DNS. */
+  #encodeSrvRecord(host: string, port: number, priority: number): Omit<SrvRecord, "weight"> | undefined {
     const { ttlSeconds } = this.#zone.config;
     const isHostName = this.#hosts?.addresses.has(host) === true;
     // A target must be a name, so an IP address gets a synthetic one, such as `ip-0a000007.internal`.
@@ -178,9 +178,9 @@ export class Records {
 }
 
 /** Returns a copy whose encoded SRV record has the given weight. */
-export function withSrvWeight(service: SrvRecord, weight: number): SrvRecord {
-  const { record: plain } = service;
-  return { ...service, record: plain.slice(0, SRV_WEIGHT_AT) + u16(weight) + plain.slice(SRV_WEIGHT_AT + 2) };
+export function withSrvWeight(srv: SrvRecord, weight: number): SrvRecord {
+  const { record: plain } = srv;
+  return { ...srv, record: plain.slice(0, SRV_WEIGHT_AT) + u16(weight) + plain.slice(SRV_WEIGHT_AT + 2) };
 }
 
 /** Returns a predicate that is true only the first time that it sees each text. */

@@ -14,7 +14,7 @@ import { type NameInterpretations, interpretationsOf } from "./readings.js";
 import { UpdateQueue } from "./update-queue.js";
 
 export const defaultAssignmentLimits = {
-  /** The most pairs of an app and a client region. Further subscriptions are rejected with `too-many`. */
+  /** The usual limit on lists, each for a pair of a name and a client region. Beyond it, only the reserve is left. */
   pairsMax: 50_000,
   /**
    * Extra pairs that only callers with fewer than `reserveShare` pairs may use, so that one caller cannot lock out the
@@ -29,8 +29,8 @@ const NAMES_KEEP_MS = 5000;
 
 export interface Subscription {
   /**
-   * Returns the encoded list, or undefined if the client should keep its own. `hasList` says whether it connected with
-   * one.
+   * Returns the encoded list, or undefined if the client should keep its own. `hasList` says whether the client
+   * already had a list when it connected.
    */
   readonly latest: (hasList: boolean) => Uint8Array | undefined;
   readonly end: () => void;
@@ -62,7 +62,7 @@ export class Assignments {
           if (assignment.hostNames.has(host)) assignment.invalidate();
       },
     });
-    this.#renewNames();
+    this.#refreshHostNames();
   }
 
   /**
@@ -116,9 +116,9 @@ export class Assignments {
   }
 
   /** Asks for every host name in use, which makes `HostNames` resolve the expired ones again and report any changes. */
-  #renewNames(): void {
+  #refreshHostNames(): void {
     for (const { requested, hostNames } of this.#assignments.values())
       for (const host of hostNames) this.#hosts.addressesOf(host, requested.name);
-    this.#cancelLookups = this.#context.clock.after(NAMES_KEEP_MS, () => this.#renewNames());
+    this.#cancelLookups = this.#context.clock.after(NAMES_KEEP_MS, () => this.#refreshHostNames());
   }
 }

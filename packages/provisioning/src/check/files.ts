@@ -1,7 +1,7 @@
 /**
  * Checks the local files that an agent's configuration refers to: the schema, the agent's certificate, other clusters'
  * CA certificates ("authorities") and the data directory. `check-agent.ts` calls these functions, and collects the
- * problems and notes that they return.
+ * problems and notes that they return or throw.
  */
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync } from "node:fs";
@@ -23,6 +23,7 @@ import { parseSchema } from "@patina/database";
 import { readSqlFiles, systemNow } from "@patina/system";
 import { type Finding, note, problem } from "../finding.js";
 
+/** Throws for an invalid schema, instead of returning a problem. */
 export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly Finding[] {
   if (schema === undefined) return [];
   const { sql, locate } = readSqlFiles(schema.paths, { code: "schema-invalid", hint: "Check schema.paths." });

@@ -70,11 +70,11 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
  * Returns the hosts that need a new bundle in this round: the cluster's own, and also the other tier's if the trusted
  * CAs change.
  */
-export function hostsInRound(round: Round, cluster: string, machines: readonly FleetHost[]): FleetHost[] {
+export function hostsInRound(round: Round, cluster: string, hosts: readonly FleetHost[]): FleetHost[] {
   const isOtherTier = (other: string): boolean =>
     cluster === GLOBAL_CLUSTER ? other !== GLOBAL_CLUSTER : other === GLOBAL_CLUSTER;
   const changesTrustedCas = round === "trust" || round === "forget";
-  return machines.filter((host) => host.cluster === cluster || (changesTrustedCas && isOtherTier(host.cluster)));
+  return hosts.filter((host) => host.cluster === cluster || (changesTrustedCas && isOtherTier(host.cluster)));
 }
 
 /**
@@ -129,7 +129,7 @@ async function enrolledHosts(
   fleet: FleetDir,
   listed: readonly FleetHost[],
 ): Promise<{ hosts: FleetHost[]; problems: string[] }> {
-  const listedAddresses = new Set(listed.map((machine) => new URL(apiOf(machine)).host));
+  const listedAddresses = new Set(listed.map((listedHost) => new URL(apiOf(listedHost)).host));
   const hosts = new Map<string, FleetHost>();
   const signers = listed.filter(({ signer }) => signer === true);
   const problems = await mapLimited(signers, async (signer) => {

@@ -39,7 +39,7 @@ export class ChangedKeys {
     this.#overflown.add(table);
   }
 
-  /** Removes and returns up to `max` keys, oldest first. */
+  /** Removes and returns up to `max` keys, table by table. Within a table, the oldest keys come first. */
   take(max: number): TableKeys[] {
     const taken: TableKeys[] = [];
     let remaining = max;

@@ -82,7 +82,7 @@ export class Journal {
     });
   }
 
-  /** Stores a query's definition, so that it is found after a restart. Its first rows must already be stored. */
+  /** Makes the query appear in `found` after a restart. Its first rows must already be stored. */
   storeDefinition({ number, id, spec, columns }: Omit<StoredQuery, keyof Counters>, changeId: number): void {
     this.#transact(() => {
       // A query with an empty result has no counters yet.

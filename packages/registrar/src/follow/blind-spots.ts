@@ -15,7 +15,10 @@ export interface FollowingWorker {
   readonly place: Pick<WorkerLocation, "resolved">;
 }
 
-/** What Consul's responses reveal about the agent and the token. */
+/**
+ * What Consul's responses reveal. `isFiltered` means that its ACLs have hidden some results. `remoteIp` is Consul's IP
+ * address, or undefined if that address belongs to this host.
+ */
 export interface ConsulAccess extends Pick<Reply, "isFiltered" | "remoteIp"> {
   /**
    * The name of Consul's node. With a token that may only read services, the name is known only if there is a check.

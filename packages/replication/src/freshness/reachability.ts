@@ -10,7 +10,13 @@ import type { MeasuringAgent } from "./measured-members.js";
 import type { LateMember } from "./verdict.js";
 import type { Watermark } from "./watermark.js";
 
-/** A late member is unknown or has exited (`ended`), can be asked directly (`asked`), or is `silent`. */
+/**
+ * Classifies a late member:
+ *
+ * - `ended`: it is unknown, or its exit was detected and gossip no longer lists it as alive.
+ * - `asked`: this agent can ask it directly, and gossip lists it as alive or merely suspect.
+ * - `silent`: any other member, which may still be writing.
+ */
 export function reachabilityOf(
   agent: MeasuringAgent,
   node: NodeId,

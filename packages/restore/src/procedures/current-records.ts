@@ -33,7 +33,7 @@ export async function currentRecords(
   // If the latest checkpoint is the one being restored, its records are already in the restored database.
   if (from === "latest" && otherFleetStore === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {
-    // Skip the download unless one of the latest checkpoints ("tips") has writes beyond the agents'.
+    // Skip the download unless one of the latest checkpoints has writes beyond the agents'.
     if ((await latestCheckpointsAheadOf(objects, cluster, replicas)).length === 0) return replicas;
     const latest = { objects, cluster, which: "latest", prefix: prepareTempDirPrefix() };
     replicas.push(...(await withRestoredState(latest, ({ database }) => recordsInDatabase(database))));

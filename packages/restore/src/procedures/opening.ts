@@ -1,12 +1,12 @@
 /**
- * Builds the "opening": the data with which all agents of a cluster start after an operator's restore.
+ * Builds the initial database, with which all agents of a cluster start after an operator's restore.
  *
  *   1. Restore the chosen checkpoint into a temporary database, or rebuild the global index from the regions.
  *   2. Copy today's tokens, orders (such as drains) and events into the database, so that the restore does not revert
  *      them. A token that was revoked today must stay revoked.
  *   3. Remove the members that are not running, and add the restore to the event log.
  *
- * The opening is built once, on the operator's workstation, so agents of different releases get the same data.
+ * The database is built once, on the operator's workstation, so agents of different releases get the same data.
  */
 import { keyOfGeneration, tipOf } from "@patina/backup";
 import type { RowWrite } from "@patina/base";
@@ -21,33 +21,33 @@ import { type RunningAgent, runningNodes } from "./running-agents.js";
 import { mergeEvents, mergeOrders, validTokens } from "./tokens.js";
 
 export interface InitialDatabase extends RestoredData {
-  /** The checkpoint in the fleet's own store that the opening builds on, if any. */
+  /** The checkpoint in the fleet's own store that this database builds on, if any. */
   readonly parent: Manifest | undefined;
   /** The writer id under which the restore added its own writes. */
   readonly origin: string;
-  /** When the opening was built, by the store's clock. */
+  /** When the database was built, by the store's clock. */
   readonly atMs: number;
 }
 
 /**
- * Builds the opening in a temporary directory, passes the opening to `use`, and returns the result. The cluster is not
+ * Builds the database in a temporary directory, passes it to `use`, and returns the result. The cluster is not
  * changed. `generation` is the sequence number of this restore.
  */
 export async function withInitialDatabase<T>(
   restore: RestoreCluster,
   objects: ObjectStore,
   { running, generation }: { readonly running: readonly RunningAgent[]; readonly generation: number },
-  use: (opening: InitialDatabase) => Promise<T>,
+  use: (initial: InitialDatabase) => Promise<T>,
 ): Promise<T> {
   const completeAndUse = async (data: RestoredData): Promise<T> =>
-    use(await completeOpening(restore, objects, running, generation, data));
+    use(await completeDatabase(restore, objects, running, generation, data));
   // Both functions perform step 1, and then call `completeAndUse`. Only a rebuild names no checkpoint (`from`).
   if (restore.from === undefined) return withRebuiltIndex(restore, objects, running, completeAndUse);
   return withCheckpointData(restore, restore.from, objects, running, completeAndUse);
 }
 
 /** Performs steps 2 and 3 on the temporary database. */
-async function completeOpening(
+async function completeDatabase(
   restore: RestoreCluster,
   objects: ObjectStore,
   running: readonly RunningAgent[],
@@ -80,8 +80,8 @@ async function completeOpening(
 }
 
 /**
- * Returns the rows that record this restore in the event log. They are part of the opening, so an agent shows the event
- * exactly when it has switched to the restored data.
+ * Returns the rows that record this restore in the event log. They are part of the initial database, so an agent shows
+ * the event exactly when it has switched to the restored data.
  */
 function eventRows(
   { asked: requester, from, source }: RestoreCluster,
@@ -91,12 +91,12 @@ function eventRows(
 ): RowWrite[] {
   if (requester === undefined) return [];
   const key = keyOfGeneration(generation);
-  const [chain] = data.branches;
+  const [branch] = data.branches;
   let subject = "from the regions";
   let detail = `generation ${generation}`;
-  if (chain !== undefined) {
+  if (branch !== undefined) {
     subject = source === undefined ? `to ${from}` : `to ${from} of ${source.url}`;
-    detail += `, from ${tipOf(chain).id}`;
+    detail += `, from ${tipOf(branch).id}`;
   }
   return [eventStartRow({ ...requester, key, atMs, subject }), eventEndRow(key, { outcome: "done", atMs, detail })];
 }

@@ -152,7 +152,7 @@ export class Catalog {
     return gaps;
   }
 
-  /** Adds a listener for changed apps. A change to `Shop` is reported twice: as `Shop`, and as `shop`. */
+  /** A change to `Shop` is reported twice: as `Shop`, and as `shop`. */
   onAppChanged(onChanged: (app: string) => void): void {
     this.#apps.listeners.add(onChanged);
   }

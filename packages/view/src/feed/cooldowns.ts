@@ -1,6 +1,7 @@
 /**
  * Throttles the updates that an agent sends about a costly app. After an update that took 50 ms of work, the app cools
- * down for 200 ms, and its changes are held until then. A large app that changes constantly thus slows only itself.
+ * down for 200 ms, and its changes are held until then, unless a subscriber demands them earlier. A large app that
+ * changes constantly thus slows only itself.
  */
 import type { Clock } from "../clock.js";
 

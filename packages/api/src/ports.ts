@@ -230,8 +230,8 @@ export interface CheckpointsPort {
   show(id: string): Promise<GivenAnswer<Api["getCheckpoint"]>>;
   verify(id: string, withData: boolean): Promise<GivenAnswer<Api["verifyCheckpoint"]>>;
   /**
-   * Restores the checkpoint into a temporary directory, compares it with its digest and this agent's rows, and records the
-   * result.
+   * Restores the checkpoint into a temporary directory, compares it with its digest and this agent's rows, and records
+   * the result.
    */
   drill(id: string): Promise<Answer<Api["drillCheckpoint"]>>;
   /** The checkpoints that members have announced. This needs no request to the object store. */

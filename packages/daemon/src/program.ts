@@ -59,8 +59,8 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   let running: Stoppable | undefined;
   let isStopping = false;
   const stop = (): void => {
-    // Exit immediately during the start, which may wait long for the object store, and is safe to interrupt at any
-    // step.
+    // The parent may exit while the agent is still starting. Exit immediately then, because the start may wait long
+    // for the object store, and is safe to interrupt at any step.
     if (running === undefined) process.exit(0);
     if (isStopping) return;
     isStopping = true;

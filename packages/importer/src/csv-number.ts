@@ -1,6 +1,7 @@
 /**
- * Parses the numbers in a CSV file, which spreadsheets write differently in different countries: 1,234.5 or 1.234,5. A
- * number that could be read in two ways is rejected until the user chooses one with `--decimal`.
+ * Parses the numbers in a CSV file, which spreadsheets write differently in different countries: 1,234.5 or 1.234,5.
+ * The user can choose the style with `--decimal`. Otherwise, it is inferred from the number, its column and the file's
+ * delimiter, and a number that remains ambiguous is rejected.
  */
 import { AppError, quoted } from "@patina/base";
 import type { TypedColumn } from "@patina/database";

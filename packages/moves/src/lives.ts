@@ -32,7 +32,7 @@ export function storedNoteAt({ note, noteApp = "", notedMs = 0 }: PlaceWithNote)
   return { note, app: noteApp, atMs: notedMs };
 }
 
-/** Whether the note has expired, which happens a week after its move has finished. */
+/** A note expires a week after its move has finished. */
 export function hasNoteExpired(notePlace: PlaceWithNote): boolean {
   return isExpired(storedNoteAt(notePlace), notePlace.nowMs ?? 0);
 }

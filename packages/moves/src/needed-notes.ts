@@ -16,5 +16,5 @@ export function isNeededByLookups(place: PlaceWithNote, allNotes: readonly Place
 
   // For a week after a machine's first move, its notes name the region where it was created (`origin`), say iad. During
   // that week, lookups would mistake a new `m1` in iad for the old row, and hide it. iad's own note prevents that.
-  return allNotes.some((noted) => visibleNoteAt(noted)?.origin === place.region);
+  return allNotes.some((notePlace) => visibleNoteAt(notePlace)?.origin === place.region);
 }

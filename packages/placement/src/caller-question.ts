@@ -7,7 +7,6 @@ import type { Endpoint, EndpointRules, RegionShare } from "@patina/endpoints";
 import type { Placement } from "./placement.js";
 import type { Location, Near } from "./near.js";
 
-/** What a caller selects. */
 export interface EndpointSelection {
   /**
    * The caller's location. If it is omitted, a worker assumes its own region, and a router keeps the regions' order.

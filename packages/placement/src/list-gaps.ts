@@ -36,7 +36,7 @@ export function findUnreportedRegion(
   };
   if (unansweredRegions.some(isRequestedAndOwesReport)) return "known";
 
-  // If the agent has only part of the index, the app may run anywhere, so a gap is always `possible`. The gap is
+  // If the agent has only part of the index, the app may run anywhere, so a gap is at least `possible`. The gap is
   // `known` if the agent's part of the index already lists a region that owes a report.
   if (hasPartialMap === true) return regionsWithApp.some(isRequestedAndOwesReport) ? "known" : "possible";
 
@@ -47,21 +47,21 @@ export function findUnreportedRegion(
 
 /**
  * Finds the regions whose machines are hidden by a misspelt name, a strict `max_age` or a truncated response.
- * `candidates` has each region's machines, and `endpoints` has those that the client's `question` selects.
+ * `candidates` has each region's machines, and `endpoints` has those that match the client's `selection`.
  */
 export function findOmissions(
   { regions }: KnownApp["placement"],
   candidates: Candidates,
   endpoints: readonly Endpoint[],
-  question: EndpointSelection,
+  selection: EndpointSelection,
   agent: Viewpoint,
 ): Missing[] {
-  const requestedRegions = requestedRegionNames(question);
+  const requestedRegions = requestedRegionNames(selection);
   // Report a misspelt region name. Otherwise, a typo in a proxy's configuration would empty that proxy's list.
   const misspelt = misspeltRegions(requestedRegions, regions, agent);
   if (misspelt !== undefined) return misspelt;
 
-  const outdated = outdatedRegions(question.tooOld ?? []);
+  const outdated = outdatedRegions(selection.tooOld ?? []);
   if (endpoints.length > 0) return outdated;
   // The list is empty, but the machines that a truncated response left out might have matched.
   return [...outdated, ...truncatedRegions(requestedRegions, regions, candidates)];

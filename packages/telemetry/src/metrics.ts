@@ -133,7 +133,7 @@ export class AgentMetrics {
     return this.registry.metrics();
   }
 
-  /** Adds the checkpoint metrics. Call it if an object store is configured. */
+  /** Call it only if an object store is configured. */
   addCheckpointMetrics(readStats: () => CheckpointStats): void {
     const updateFailures = addCheckpointMetrics(this.registry, readStats);
     this.#beforeScrape.push(updateFailures);

@@ -24,7 +24,7 @@ const RENEWED_MACHINES_MIN = 32;
 
 export class Entry implements SnapshotOwner {
   readonly app: string;
-  /** Whether callers want only endpoints, or whole `rows`. An app has one entry for each need. */
+  /** Whether callers want only endpoints, or whole `rows`. An app has one entry for each detail level. */
   readonly need: DetailLevel;
   /** When a client last requested the app. */
   askedMs: number;
@@ -57,7 +57,7 @@ export class Entry implements SnapshotOwner {
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    // Otherwise it must be current and unexpired. `renewAndCheckLatest` first gives it a chance of renewal, through `tryToRenew`.
+    // Otherwise it must be current and unexpired. This call first comes back to `tryToRenew` below.
     return snapshot.renewAndCheckLatest(nowMs);
   }
 
@@ -82,6 +82,7 @@ export class Entry implements SnapshotOwner {
 
   /**
    * Pins the snapshot that a polling client has received, if the app is large and the snapshot is current and ready.
+   * A snapshot of whole rows is never pinned.
    */
   notePolled(snapshot: AppSnapshot, nowMs: number): void {
     const isCurrentAndReady = snapshot === this.snapshot && !snapshot.isPending;
@@ -92,12 +93,12 @@ export class Entry implements SnapshotOwner {
    * Reads the app from the source, and returns the current snapshot: the renewed one if possible, or else a new one.
    */
   compose(source: ViewSource, nowMs: number): AppSnapshot {
-    const composed = source.compose(this.app, this.need);
+    const data = source.compose(this.app, this.need);
     // Cached responses also depend on the regions' locations, so a new `source.regions` object rules out a renewal.
     const hasSameRegions = this.#regionsAtLastBuild === source.regions;
     const renewable = hasSameRegions ? this.#awaitingRenewal : undefined;
     this.#regionsAtLastBuild = source.regions;
-    const latest = this.#withoutNeedlessWait(composed, source);
+    const latest = this.#withoutNeedlessWait(data, source);
     this.#awaitingRenewal = undefined;
     if (!latest.isPending) this.#wasEverReady = true;
 
@@ -111,10 +112,10 @@ export class Entry implements SnapshotOwner {
    * Clears `isPending` if the app was ready before, and still has endpoints. When an app spreads from iad to fra,
    * clients thus keep getting iad's endpoints, instead of waiting for fra's data.
    */
-  #withoutNeedlessWait(composed: SnapshotData, source: ViewSource): SnapshotData {
-    if (!composed.isPending || !this.#wasEverReady) return composed;
-    const { endpoints = [] } = callerList(composed, {}, { rules: source.rules });
-    return endpoints.length > 0 ? { ...composed, isPending: false } : composed;
+  #withoutNeedlessWait(data: SnapshotData, source: ViewSource): SnapshotData {
+    if (!data.isPending || !this.#wasEverReady) return data;
+    const { endpoints = [] } = callerList(data, {}, { rules: source.rules });
+    return endpoints.length > 0 ? { ...data, isPending: false } : data;
   }
 
   invalidate(nowMs: number, kind: AppChangeKind = "content"): void {

@@ -5,7 +5,7 @@
  */
 import { listMachines } from "@patina/endpoints";
 import type { Placement } from "@patina/placement";
-import { snapshotWhenLoaded as untilLoaded } from "@patina/view-io";
+import { snapshotWhenLoaded } from "@patina/view-io";
 import type { PlacementContext } from "./build-placement.js";
 import type { KnownRegions } from "./known-regions.js";
 
@@ -22,7 +22,7 @@ export async function isEnoughLocally(
   if (!runsWithoutAddresses) return false;
   // Look for endpoints in other regions. If the app cannot be subscribed to, as when the cache is full, assume none.
   if (knownRegions.subscribe(app, "endpoints") === undefined) return true;
-  const inAllRegions = await untilLoaded(view, app, "endpoints");
+  const inAllRegions = await snapshotWhenLoaded(view, app, "endpoints");
   return (inAllRegions.endpoints()?.length ?? 0) === 0;
 }
 

@@ -95,7 +95,7 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   // Three events can set the token's expiry and signers. The first is its creation by Alice.
   const atCreation: Term = { endMs: stored.expiresMs, signers: "refused" in creationSigner ? [] : [creationSigner.id] };
   // The second is a takeover. Bob replaces Alice as the signer, so that revoking Alice leaves the token valid.
-  const beforeExtension = termAfterTakeover(stored, rules) ?? atCreation;
+  const beforeExtension = expiryAfterTakeover(stored, rules) ?? atCreation;
   // The third is an extension, which postpones the expiry and may add a second signer.
   const afterExtension = expiryAfterExtension(
     stored.id,
@@ -112,7 +112,7 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   const { issuers = [] } = stored.origin ?? {};
   const ids = [...new Set([ownId, ...beforeExtension.signers, ...afterExtension.signers, ...issuers])];
 
-  const defect = (): string | undefined => {
+  const problemIgnoringExpiry = (): string | undefined => {
     const revokedId = ids.find(isRevoked);
     if (revokedId === ownId) return "the token was revoked";
     if (revokedId !== undefined) return `the token's issuer ${revokedId} was revoked`;
@@ -122,8 +122,8 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
     return undefined;
   };
   const problem = (): string | undefined =>
-    wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect();
-  return { ids, endMs, problem, problemIgnoringExpiry: defect };
+    wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : problemIgnoringExpiry();
+  return { ids, endMs, problem, problemIgnoringExpiry };
 }
 
 export function needsOperatorSignature({ right }: StoredToken, { needsGrants }: TokenRules): boolean {
@@ -143,7 +143,7 @@ export function fingerprintOf({ hash }: StoredToken): string {
 }
 
 /**
- * Returns the term that results from extending the expiry time `endMs`. An extension is ignored if it does not postpone
+ * Applies an extension to the token's current expiry time, `endMs`. An extension is ignored if it does not postpone
  * the expiry, or if it lacks a required, valid signature. The returned `signers` has at most the extension's signer.
  */
 export function expiryAfterExtension(
@@ -164,7 +164,7 @@ export function expiryAfterExtension(
 }
 
 /** Returns the expiry time and the signer if an operator has taken the token over with a valid signature. */
-function termAfterTakeover(stored: StoredToken, { cluster, authoritiesOf, wallMs }: TokenRules): Term | undefined {
+function expiryAfterTakeover(stored: StoredToken, { cluster, authoritiesOf, wallMs }: TokenRules): Term | undefined {
   const takeover = stored.origin?.keeper;
   if (takeover === undefined) return undefined;
   const signedData = takeoverOf(stored.id, fingerprintOf(stored), takeover.expiresMs);

@@ -32,7 +32,7 @@ export class BodyBudget {
     this.#limits = limits;
   }
 
-  /** Reserves `bytes`, waiting if necessary, runs `work`, and then releases the bytes. */
+  /** Runs `work` once the budget has room for `bytes`. A body of up to `freeBytes` neither waits nor reserves room. */
   async withReservedBytes<T>(share: string, bytes: number, work: () => Promise<T>): Promise<T> {
     if (bytes <= this.#limits.freeBytes) return work();
     if (!this.#tryReserve(share, bytes)) await this.#wait(share, bytes);

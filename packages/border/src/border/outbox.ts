@@ -44,7 +44,7 @@ export class Outbox {
     this.#globals = globals;
   }
 
-  /** Rows that have not arrived, at most one per app. */
+  /** The number of rows that no router has acknowledged yet, including those in flight. */
   get size(): number {
     return this.#waiting.size;
   }
@@ -53,12 +53,12 @@ export class Outbox {
     return this.#waiting.keys();
   }
 
-  /** Whether there is a backlog: the rows need more than one message, or the last message failed. */
+  /** True if the rows need more than one message, or the last message failed. */
   get hasBacklog(): boolean {
     return this.#waiting.size > this.#config.rowsPerPublish || this.#failures > 0;
   }
 
-  /** The list of routers has changed, and has the best one first. */
+  /** Call it when the list of routers has changed. The next message goes to the first router, which is the best. */
   resetRouters(count: number): void {
     this.#globals = count;
     this.#preferred = 0;

@@ -29,8 +29,8 @@ export interface Inventory extends RetentionFacts {
 const READS_AT_ONCE = 16;
 
 /**
- * Throws `checkpoint-damaged` if a manifest is unreadable, because any chunk might belong to it, so nothing can safely
- * be deleted. Once a later base has been verified, the unreadable checkpoint is no longer needed, and stops blocking.
+ * Throws `checkpoint-damaged` if a manifest is unreadable, and no later base (full checkpoint) has passed a test
+ * restore. The damaged checkpoint may then still be needed, and any chunk might belong to it, so none can be deleted.
  */
 export async function readInventory(objects: ObjectStore, cluster: string): Promise<Inventory> {
   const nowMs = await objects.now(); // Read first, so that objects that appear meanwhile count as new.

@@ -33,7 +33,10 @@ const COMPARED_BYTES_MAX = 32 * 2 ** 20;
 const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
 
-/** Returns the ids of the tips in the newest checkpoint's generation, the most complete tip first. */
+/**
+ * Returns the ids of the tips in the newest checkpoint's generation, the most complete tip first. If the newest
+ * manifest is unreadable, returns only its id, so that the caller finds the damage and reports it.
+ */
 export async function findTips(
   objects: ObjectStore,
   cluster: string,
@@ -48,7 +51,6 @@ export async function findTips(
   if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
   const manifests = await readableManifests(objects, cluster, ids);
-  // If the newest manifest is unreadable, return only its id, so that the caller finds the damage and reports it.
   const isNewestReadable = manifests[0]?.id === ids[0];
   if (!isNewestReadable) return ids.slice(0, 1);
   return tipsOf(manifests).map(({ id }) => id);

@@ -27,19 +27,19 @@ const READS_FILES_AGAIN = { ignoreCache: true };
  * An `idleMs` of 0 disables the idle timeout. Pass `credentials` to share those of another client for the same store.
  */
 export function createS3Client(
-  place: S3Location,
+  location: S3Location,
   limits: S3Limits,
   onReply: (facts: ReplyFacts) => void,
   credentials?: S3Client["config"]["credentials"],
 ): S3Client {
-  const checksums = place.checksums === "required" ? "WHEN_REQUIRED" : "WHEN_SUPPORTED";
+  const checksums = location.checksums === "required" ? "WHEN_REQUIRED" : "WHEN_SUPPORTED";
   const { S3Client } = s3Sdk();
   const client = new S3Client({
-    ...(place.endpoint === undefined ? {} : { endpoint: place.endpoint }),
-    ...(place.profile === undefined ? {} : { profile: place.profile }),
+    ...(location.endpoint === undefined ? {} : { endpoint: location.endpoint }),
+    ...(location.profile === undefined ? {} : { profile: location.profile }),
     ...(credentials === undefined ? READS_FILES_AGAIN : { credentials }),
-    ...regionOf(place),
-    forcePathStyle: place.isPathStyle,
+    ...regionOf(location),
+    forcePathStyle: location.isPathStyle,
     followRegionRedirects: false,
     maxAttempts: 1, // `Retries` repeats requests.
     expectContinueHeader: false, // Some servers and proxies never answer it.
@@ -77,8 +77,8 @@ interface Reply {
 }
 
 /**
- * Reports a response's status and date, and throws if it is an HTML page, which no S3 server sends, even with status
- * 200 or 404. A page with a 5xx status is let through, because it is a gateway's error, which counts as an outage.
+ * Reports a response's status and date. Throws if it is an HTML page with a status below 500, which no S3 server sends.
+ * A page with a 5xx status is a gateway's error, which counts as an outage.
  */
 function inspect({ statusCode, headers, body }: Reply, onReply: (facts: ReplyFacts) => void): void {
   const dateMs = Date.parse(headers["date"] ?? "");

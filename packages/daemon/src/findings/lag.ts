@@ -21,7 +21,6 @@ export interface Connectivity {
   readonly reachable: readonly NodeId[];
   /** Members from which no datagrams are arriving directly. */
   readonly unheard: readonly NodeId[];
-  /** Whether the host at this address accepts connections. */
   readonly wasLastDialAccepted: (address: string) => boolean;
   readonly workerOf: (node: NodeId) => string | undefined;
   readonly now: Now;
@@ -42,13 +41,13 @@ const CAUSES = {
  * cause.
  */
 export function stalledFault(connectivity: Connectivity): string | undefined {
-  const { freshness, members, reachable, unheard, wasLastDialAccepted: accepts, now } = connectivity;
+  const { freshness, members, reachable, unheard, wasLastDialAccepted, now } = connectivity;
   if (freshness.stalled.length === 0) return undefined;
   const likelyCause = (node: NodeId): keyof typeof CAUSES => {
     const member = members.find(({ nodeId }) => nodeId === node);
     if (member === undefined || member.state === "dead") return "nothing";
     // A TCP handshake needs only small packets, so it can succeed on a path that drops the large ones with changes.
-    if (reachable.includes(node) || accepts(member.address)) return "onlySmallPackets";
+    if (reachable.includes(node) || wasLastDialAccepted(member.address)) return "onlySmallPackets";
     return unheard.includes(node) ? "nothing" : "onlyDatagrams";
   };
   const sentences = Object.entries(CAUSES).flatMap(([cause, text]) => {

@@ -25,8 +25,8 @@ export class QuarantineSweep {
   /** Where the current pass continues; undefined between passes. */
   #cursor: QuarantineCursor | undefined;
   /**
-   * The change counter of the version vector when the last pass began. Until the database holds new versions, no row
-   * can have been overwritten, so no new pass is needed.
+   * The value of `origins.held.revision` when the last pass began. It grows when the database gets new versions
+   * (transactions). Until then, no row can have been overwritten, so no new pass is needed.
    */
   #counterAtLastPass: number | undefined;
 

@@ -20,7 +20,7 @@ export function affinityOf(type: string, isStrict: boolean): Affinity {
 /** Whether a column of this affinity stores the value unchanged. False means "perhaps not": write and read it back. */
 export function isStoredAsIs(value: SqlValue, affinity: Affinity): boolean {
   // Affinity never affects nulls or blobs, and a column with blob affinity converts no types.
-  if (value === null || value instanceof Uint8Array || affinity === "blob") return !isConverted(value);
+  if (value === null || value instanceof Uint8Array || affinity === "blob") return !isNaNOrNegativeZero(value);
   switch (affinity) {
     case "text":
       return typeof value === "string";
@@ -28,12 +28,12 @@ export function isStoredAsIs(value: SqlValue, affinity: Affinity): boolean {
     case "numeric":
       return typeof value === "bigint";
     case "real":
-      return typeof value === "number" && !isConverted(value);
+      return typeof value === "number" && !isNaNOrNegativeZero(value);
   }
 }
 
 /** SQLite may store -0.0 as 0.0, and stores NaN as null. */
-function isConverted(value: SqlValue): boolean {
+function isNaNOrNegativeZero(value: SqlValue): boolean {
   return typeof value === "number" && (Object.is(value, -0) || Number.isNaN(value));
 }
 

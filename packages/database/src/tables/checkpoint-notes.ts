@@ -42,7 +42,7 @@ export class CheckpointNotes {
     return rows.map(([level, manifest, atMs]) => ({ level, manifest, atMs }));
   }
 
-  /** The write that records a checkpoint. */
+  /** The write replaces the previous note of the same level. */
   buildWrite({ level, manifest, atMs }: CheckpointNote): RowWrite {
     return { table: CHECKPOINTS_TABLE.name, values: { level, manifest, at: BigInt(Math.floor(atMs)) } };
   }

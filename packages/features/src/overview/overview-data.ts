@@ -50,7 +50,7 @@ export class OverviewData {
       .map(async (region) => this.#overview(region, "summary"));
     const [regions, unhealthyApps, routers] = await Promise.all([
       Promise.all(overviews),
-      this.apps.countUnhealthy(PATIENCE_MS), // Waits briefly for a new count of unhealthy apps, or uses a recent count.
+      this.apps.countUnhealthy(PATIENCE_MS), // Waits briefly for a new count, or uses a recent count.
       this.#source.routers(),
     ]);
     const { addressColumn, only } = this.#source.endpointRules;

@@ -49,7 +49,7 @@ export type JoinBundle = z.infer<typeof bundleSchema>;
 
 /**
  * Builds a host's bundle. The host's certificate is reissued if `mustRenew` is set, if the certificate expires soon, or
- * if the host's address or the CA has changed.
+ * if the host's address or the CA has changed. It is never reissued while a new CA is still being distributed.
  */
 export async function joinBundleFor(
   fleet: FleetDir,

@@ -16,6 +16,7 @@ export interface ContainerAddress {
 export interface AddressResult {
   /** Undefined if no other host can connect. */
   readonly place?: ContainerAddress;
+  /** Why there is no address or, if `place` is set, a warning that it was chosen from several networks. */
   readonly problem?: string;
 }
 
@@ -62,7 +63,7 @@ export function reachableAddressOf(
 
 /**
  * Returns the container's own IP address. The network is the one in the label `patina.network`, or else the one in
- * `--network`, or else the container's first network, preferably with IPv4.
+ * `--network` if the container is in it, or else the container's first network, preferably with IPv4.
  */
 function inNetwork({ Config, NetworkSettings }: Container, port: number, settings: ContainerSettings): AddressResult {
   const addresses = new Map(

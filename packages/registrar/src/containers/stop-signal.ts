@@ -12,7 +12,7 @@ import type { Container } from "./container.js";
 const DRAIN_MAX_MS = 120_000;
 const REALTIME: Readonly<Record<string, number>> = { RTMIN: 34, RTMAX: 64 };
 
-/** Whether a signal that the container received `agoMs` ago means that it is shutting down now. */
+/** `agoMs` is how long ago the container received the signal. */
 export function signalMeansStopping({ Config }: Container, signal: string, agoMs: number): boolean {
   if (agoMs > Math.max(DRAIN_MAX_MS, (Config.StopTimeout ?? 0) * 1000)) return false;
   return [numberOf(String(Config.StopSignal || "TERM")), constants.signals.SIGKILL].includes(numberOf(signal) ?? -1);

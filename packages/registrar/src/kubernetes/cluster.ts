@@ -47,12 +47,12 @@ export class Cluster implements Source {
   /** Resolves once the Services have been read or have turned out to be forbidden, or after `WEIGHTS_WITHIN_MS`. */
   readonly #weightsLoaded = new Promise<void>((resolve) => (this.#stopWaitingForWeights = resolve));
 
-  constructor(place: ApiServerOptions, say: Say) {
-    this.#apiServer = place;
+  constructor(apiServer: ApiServerOptions, say: Say) {
+    this.#apiServer = apiServer;
     this.#say = say;
     const group = "/apis/discovery.k8s.io/v1";
-    this.#slices = new ResourceCache(place, { name: "EndpointSlices", group, schema: sliceSchema });
-    this.#services = new ResourceCache(place, { name: "Services", group: "/api/v1", schema: serviceSchema });
+    this.#slices = new ResourceCache(apiServer, { name: "EndpointSlices", group, schema: sliceSchema });
+    this.#services = new ResourceCache(apiServer, { name: "Services", group: "/api/v1", schema: serviceSchema });
   }
 
   /** The identity of the cluster that returned the last complete list. */

@@ -44,7 +44,7 @@ export class FullCopyCheck {
     this.#requiredVersions ??= appliedHoldings(this.#database);
   }
 
-  /** Whether the merged peer had every row that may be missing here. */
+  /** Call it after merging the peer's rows. */
   peerHadAllMissingRows(peer: PeerState): boolean {
     if (!this.#lackedNoRows(peer)) return false;
     // If `#requiredVersions` was discarded during the merge, require every version that is here now.

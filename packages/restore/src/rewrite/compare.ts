@@ -1,11 +1,11 @@
 /**
  * The first stage of `patina region undo` and `patina salvage replay`. It compares the "wanted" state of a table's
  * rows, which comes from a checkpoint or from saved rows, with their present state in the running cluster. For each row
- * that differs, `decideRowRewrite` chooses whether to write it or leave it alone, and the outcome is added to the plan. Nothing
- * is written to the cluster here.
+ * that differs, `decideRowRewrite` chooses whether to write it or leave it alone, and the outcome is added to the plan.
+ * Nothing is written to the cluster here.
  *
- * Besides the values and timestamps, `decideRowRewrite` needs three facts about a row: which worker owns it, whether its machine
- * has since moved between regions, and whether a running registrar (`patina register`) maintains it.
+ * Besides the values and timestamps, the decision needs three facts about a row: which worker owns it, whether its
+ * machine has since moved between regions, and whether a running registrar (`patina register`) maintains it.
  */
 import { type Bounds, decideRowRewrite, type Rules } from "@patina/backup";
 import { must, type SqlValue } from "@patina/base";

@@ -67,7 +67,7 @@ function compileResultColumn({ value, alias }: Extract<Item, { kind: "value" }>,
     // A plain column keeps the spelling that its table declares, even if the query uses another case.
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
     const typed = compile(value, scope);
-    // `asViewColumn` gives the type `any` to a column that has no PostgreSQL type, such as text that is used as a number.
+    // A view's column gets the type `any` if it has no PostgreSQL type, like text that is used as a number.
     const result = scope.context.isView ? asViewColumn(typed) : typed;
     return { ...result, name: alias ?? declared ?? columnNameOf(value) };
   } catch (thrown) {
@@ -84,7 +84,7 @@ function compileClausesAfterFrom(
   scope: Scope,
 ): string {
   // SQLite may turn DISTINCT with ORDER BY into GROUP BY, and then evaluates each column twice. A column that calls
-  // `random()` would get two different values, so `rejectIfRandom` rejects it.
+  // `random()` would get two different values.
   if (select.isDistinct && order.length > 0)
     for (const { sql } of columns) rejectIfRandom(sql, "with DISTINCT and ORDER BY");
   // `isFilter` makes a `random()` in the condition run once for each input row.

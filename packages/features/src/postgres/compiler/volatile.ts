@@ -12,7 +12,7 @@ export function callsRandom(sql: string): boolean {
 }
 
 /**
- * Returns `sql`, but rejects it if it is volatile. Use this where only one of the two databases evaluates it twice.
+ * Use this where either SQLite or PostgreSQL evaluates `sql` twice, and the other evaluates it once.
  * `place` goes into the error message, and is a phrase such as "in GROUP BY".
  */
 export function rejectIfRandom(sql: string, place: string): string {

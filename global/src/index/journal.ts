@@ -13,7 +13,7 @@ import type { ApplyJournal } from "@patina/placement";
 export class Journal implements ApplyJournal {
   readonly #path: string;
   #file: number | undefined;
-  /** The rows that were being processed when the previous process ended. */
+  /** The rows that were being applied when the previous process died. */
   readonly interrupted: readonly string[];
 
   constructor(path: string) {
@@ -59,6 +59,7 @@ function readInterrupted(path: string): readonly string[] {
   try {
     return (JSON.parse(line) as unknown[]).map(String);
   } catch (thrown) {
-    return [`unreadable: ${messageOf(thrown)}`]; // The process ended while writing the names, before any row was processed.
+    // The process died while writing the names, before it applied any row. This placeholder therefore names no row.
+    return [`unreadable: ${messageOf(thrown)}`];
   }
 }

@@ -32,7 +32,7 @@ export class Picker {
   #endpoints: readonly Endpoint[] = [];
   /** When each address last failed, the oldest first. */
   readonly #failures = new Map<string, number>();
-  /** The wheel for first tries. It is built again after a change, or when a failure expires. */
+  /** The wheel for first attempts. It is built again after a change, or when a failure expires. */
   #cachedWheel: { readonly wheel: Wheel; readonly untilMs: number } | undefined;
   /**
    * The position on the wheel. It starts at random, so that proxies that start together begin with different machines.
@@ -111,7 +111,10 @@ function addressOf({ host, port }: Endpoint): string {
   return `${host} ${port ?? ""}`;
 }
 
-/** If no machine has a share, the usable ones of the first region divide the traffic by weight. */
+/**
+ * Gives each machine a slice as large as its share. If no machine has a share, the healthy machines of the first region
+ * that has any divide the traffic by weight. If none is healthy, the first machine's region and health are used.
+ */
 function divideTraffic(endpoints: readonly Endpoint[]): Slice[] {
   const shared = endpoints.map((machine) => ({ machine, part: machine.share ?? 0 })).filter(({ part }) => part > 0);
   if (shared.length > 0) return shared;

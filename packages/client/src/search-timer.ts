@@ -2,8 +2,8 @@
  * While a client watches an app at one agent, it sometimes searches for an agent with a better endpoint list. The usual
  * reason is a "gap" in its own list, such as a missing region. This class decides when the next search is due.
  *
- * The pause between searches doubles from 2 to 8 seconds, because every agent may have the same gap for days. A new gap
- * resets the pause.
+ * The pause between searches doubles from 2 seconds (`TRIAL_EVERY_MS`) to 8, because every agent may have the same gap
+ * for days. A new gap resets the pause.
  */
 import { TRIAL_EVERY_MS } from "./preference.js";
 

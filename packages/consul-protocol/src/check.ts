@@ -55,8 +55,12 @@ export interface SeparateCheck {
 
 const CONSUL_DEFAULTS = { timeoutMs: 10_000, failuresToFail: 1, redirects: "follow" } as const;
 const PATINA_DEFAULTS = { timeoutMs: 2000, failuresToFail: 3, redirects: "pass" } as const;
+/** The default interval, except where the next constant applies. */
 const INTERVAL_MS = 10_000;
-/** Patina's default interval, with which three failures take a crashed service out of traffic within ten seconds. */
+/**
+ * The default in Patina's dialect for a check that sets neither a timeout nor a failure threshold. Three failures then
+ * take a crashed service out of traffic within ten seconds.
+ */
 const UNTUNED_INTERVAL_MS = 3000;
 /**
  * As in Consul, `removeAfterMs` is raised to this minimum, so that a service which starts slowly is not deregistered.

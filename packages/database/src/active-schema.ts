@@ -81,7 +81,7 @@ export class ActiveSchema {
     return statement;
   }
 
-  /** Retries the whole quarantine, and returns the rows that changed. */
+  /** Returns the rows that changed. */
   retryAllQuarantined(): ChangedRow[] {
     const { quarantine, owners } = this.#context;
     const rows: ChangedRow[] = [];

@@ -9,6 +9,9 @@
  *   not heard of since our start    `awaited` for 20 s, then `silent`
  *   declared dead                   `silent`
  *   evicted from the cluster        `gone`, and after its return `catching-up` until its changes have arrived
+ *
+ * There are two exceptions. A stopped agent stays `restarting` while its host is moving to another region. An agent
+ * that was evicted only by a restore from a backup is `awaited` for 20 s before it is `gone`.
  */
 import { type AgentSeen, HOST_STATES, isAgentReachable, lastKnownStateOf, type Presence } from "./host-states.js";
 
@@ -55,7 +58,7 @@ function wasEvictedForAbsence(agent: AgentSeen): boolean {
   return !wasRenamed && !wasEvictedByRestore;
 }
 
-function presenceByContact(agent: AgentSeen, awayForMs: number): Presence {
+function presenceByContact(agent: AgentSeen, unreachableForMs: number): Presence {
   if (isAgentReachable(agent)) return "up";
   const lastKnownState = lastKnownStateOf(agent);
   const isUnheard = lastKnownState === undefined;
@@ -67,12 +70,12 @@ function presenceByContact(agent: AgentSeen, awayForMs: number): Presence {
     return isUnheard && isAwaitedAfterRestore ? "awaited" : "gone";
   }
   if (lastKnownState === "dead") return "silent";
-  if (isUnheard) return awayForMs < GRACE_MS.unheard ? "awaited" : "silent";
+  if (isUnheard) return unreachableForMs < GRACE_MS.unheard ? "awaited" : "silent";
 
   // The agent has stopped cleanly. If its host is moving to another region, its machines keep running meanwhile.
   if (agent.isInTransfer === true) return "restarting";
   // Count from the earliest sign of its absence, so that a delayed leave message does not give a dead host another
   // minute of traffic.
-  const stoppedForMs = Math.max(awayForMs, agent.departure?.agoMs ?? 0);
+  const stoppedForMs = Math.max(unreachableForMs, agent.departure?.agoMs ?? 0);
   return stoppedForMs < GRACE_MS.left ? "restarting" : "stopped";
 }

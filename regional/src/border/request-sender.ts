@@ -34,13 +34,13 @@ export class RequestSender {
     if (this.#replacementBackoff.isPaused(systemNow().monotonicMs)) return Promise.resolve(onFailure);
     const handleFailure = (thrown: unknown): BorderInput => {
       if (!isStopped()) this.#recordFailure(thrown, failureMessage);
-      routers.noteFailure();
+      routers.noteFailure(); // Refreshes the list of routers early.
       return onFailure;
     };
     return beforeRequest().then(send).then(onAnswer, handleFailure);
   }
 
-  /** Logs a failed request, and pauses further requests if the router has rejected this agent as replaced. */
+  /** Pauses further requests if the router has rejected this agent as replaced, and logs any new failure. */
   #recordFailure(thrown: unknown, failureMessage: string): void {
     const { log } = this.#options.daemon;
     const verdict = this.#replacementBackoff.onFailed(thrown, systemNow().monotonicMs);

@@ -33,7 +33,7 @@ export function watchIsolation(daemon: Daemon, workers: Workers, source: WorkerS
   const isIsolated = (): boolean => {
     const hasLostMostPeers = workers.cutOffSinceMs !== undefined;
     const ownRegionViaRouter = source.borrowed;
-    return hasLostMostPeers && ownRegionViaRouter.canBorrow;
+    return hasLostMostPeers && ownRegionViaRouter.canBorrow; // True if the router reaches an up-to-date peer.
   };
   daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
   daemon.watchFinding("isolated-worker", () => {

@@ -10,14 +10,14 @@ import { type OwnName, REPLACED } from "./own-name.js";
 import type { OwnRemovalHandler } from "./own-return.js";
 import { joinNames } from "./finding-names.js";
 
-/** Within this time, a script that re-images a drained host should have resumed it. */
+/** An inherited drain is reported only after this time, so that a script which re-images the host can end it first. */
 const INHERITED_MS_MAX = 3_600_000;
 
 export function watchOwnHostFindings(
   daemon: HostAgent,
   availability: MachineAvailability,
   ownName: OwnName,
-  ownReturn: OwnRemovalHandler,
+  removalHandler: OwnRemovalHandler,
 ): void {
   const { worker } = daemon.database.owners.self;
   const name = shellWord(worker);
@@ -51,11 +51,11 @@ export function watchOwnHostFindings(
       ? `the name ${name} was drained before this host got it, so its machines get no traffic. End the drain with \`patina workers resume ${name}\`, or drain the worker again to confirm it`
       : undefined;
   });
-  // If the region deleted this worker's rows while the host was away, `ownReturn` tries to write them again.
+  // If the region deleted this worker's rows while the host was away, `removalHandler` tries to write them again.
   daemon.watchFinding(
     "dropped-rows",
     () =>
-      ownReturn.failure &&
-      `the region has dropped rows of this worker in its absence, and they cannot be written again yet: ${ownReturn.failure}`,
+      removalHandler.failure &&
+      `the region has dropped rows of this worker in its absence, and they cannot be written again yet: ${removalHandler.failure}`,
   );
 }

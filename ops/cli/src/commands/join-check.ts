@@ -56,8 +56,8 @@ export async function prepareAndCheckHost(
 }
 
 /**
- * Loads the file into this process. If a systemd unit will run the agent, the file is read as systemd reads it.
- * Otherwise, lines that systemd would misread get their intended meaning.
+ * Loads the file's variables into this process, normally as systemd would read them. `isForSystemd` is false only if
+ * the agent is started now on a host without systemd. Lines that systemd would misread then get their intended meaning.
  */
 function loadEnvironmentFile(file: string, { isForSystemd }: { isForSystemd: boolean }): readonly Finding[] {
   const { variables: asSystemdReads, meant: asIntended, findings } = readEnvironmentFile(bytesOf(file), file);

@@ -2,7 +2,7 @@
  * Replays a recorded workload for `patina dev --trace`, and then checks the fleet. All replicas must agree, and every
  * app must resolve to exactly the regions that have it. The global index must also have been written only when
  * necessary: when an app entered or left a region or changed its class there (serving or standby), and not for every
- * machine change.
+ * machine change. Each repaired row and each repeated request may account for one more write.
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
@@ -74,9 +74,9 @@ interface RowCounts {
   readonly transitions: number;
   /** The rows that a region found missing from the index and added, for example after its publishing agent changed. */
   readonly repaired: number;
-  /** Requests that were sent again, possibly to another global agent, which may write the same row a second time. */
+  /** Requests that were sent again, possibly to another router, which may write the same row a second time. */
   readonly unanswered: number;
-  /** Index rows that really changed, summed over all global agents. */
+  /** Index rows that really changed, summed over all routers. */
   readonly rowsWritten: number;
 }
 

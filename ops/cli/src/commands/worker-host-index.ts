@@ -73,8 +73,8 @@ export class WorkerHostIndex {
   /** Returns `name`, followed by the node id and address if another host has used the same worker name. */
   label(name: string, node: string | undefined): string {
     const entry = this.#nodes.find((it) => it.node === node);
-    const isShared = this.#nodes.some((it) => it.worker === entry?.worker && it !== entry);
-    return entry !== undefined && isShared ? `${name} (${describeNode(entry)})` : name;
+    const wasNameReused = this.#nodes.some((it) => it.worker === entry?.worker && it !== entry);
+    return entry !== undefined && wasNameReused ? `${name} (${describeNode(entry)})` : name;
   }
 
   /** Describes another running host that has this node's worker name. Returns undefined if there is none. */
@@ -91,15 +91,16 @@ export class WorkerHostIndex {
   }
 
   /**
-   * Returns the command that removes this node. It includes `--former` if another host has the same worker name, so
-   * that the other host is spared even if it is down.
+   * Returns the command that removes this node. If another host has the same worker name and is not gone for good, the
+   * command includes `--former`, which spares that host even if it is down.
    */
   removalCommand(node: string, region: string): string | undefined {
     const worker = this.#nodes.find((it) => it.node === node)?.worker;
     if (worker === undefined) return undefined;
     const { hosts = [] } = this.#workers.get(worker) ?? {};
-    const isShared = hosts.some((it) => it.node !== node && !GONE_STATES.includes(it.state));
-    const former = isShared || this.successorOf(node) !== undefined ? " --former" : "";
+    const hasOtherHost = hosts.some((it) => it.node !== node && !GONE_STATES.includes(it.state));
+    // An agent of 0.3.0 reports no `hosts`, so only `successorOf` can then detect the other host.
+    const former = hasOtherHost || this.successorOf(node) !== undefined ? " --former" : "";
     return worker && `patina workers remove ${shellWord(worker)}${former} --region ${region}`;
   }
 }

@@ -4,6 +4,7 @@
  *
  * The description is cached, and the certificate may expire or be revoked meanwhile. It therefore includes `whyEnded`,
  * a cheap check for each request, which returns why the certificate is no longer valid, or undefined if it still is.
+ * For a client, each check also records that the certificate is in use.
  */
 import type { CertificateOwner } from "@patina/security";
 import { type Caller, isLevel } from "../rights.js";

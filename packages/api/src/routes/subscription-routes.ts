@@ -19,7 +19,7 @@ import { parseStatement } from "../bodies/statement.js";
 export function addSubscriptionRoutes(app: Hono, liveQueries: LiveQueriesPort, parametersMax: number): void {
   serve(app, API.subscribe, async (c) => {
     const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
-    // `admittedRequestOf` describes the request's caller. Its signal aborts if the caller disconnects or loses its access.
+    // The signal aborts if the caller disconnects or loses its access.
     return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), admittedRequestOf(c).signal));
   });
   serve(app, API.resumeSubscription, async (c) => {

@@ -6,7 +6,6 @@ import { AppError } from "@patina/base";
 import type { Damaged } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 
-/** Throws `checkpoint-damaged` if there are any losses. */
 export function throwIfDataLoss(cluster: string, losses: readonly Damaged[]): void {
   const [first] = losses;
   if (first === undefined) return;

@@ -27,7 +27,7 @@ export async function prepareOrWait(
   pause: (ms: number) => Promise<unknown> = delay,
 ): Promise<number> {
   const { objects } = start;
-  if (objects === undefined) return prepareDataDir(start);
+  if (objects === undefined) return prepareDataDir(start); // Without an object store, there is no backup to wait for.
   const report = new WaitingReport(objects, start.cluster);
   const watch = new ChangeWatch(start, objects, report);
   for (let tries = 0; ; tries++) {
@@ -40,8 +40,8 @@ export async function prepareOrWait(
       start.say("this node has no usable data, and waits rather than start with a loss", { code, reason, hint });
       start.onWaiting?.({ code, reason, hint });
       report.onRestoreFailed(reason, systemNow().monotonicMs - beganMs);
-      const tryAfterMs = Math.min(FIRST_RETRY_AFTER_MS * 2 ** tries, TRY_AFTER_MS_MAX);
-      await watch.waitForChange(tryAfterMs, pause);
+      const retryAfterMs = Math.min(FIRST_RETRY_AFTER_MS * 2 ** tries, TRY_AFTER_MS_MAX);
+      await watch.waitForChange(retryAfterMs, pause);
     }
   }
 }
@@ -89,7 +89,7 @@ class ChangeWatch {
   async #pollForChange(): Promise<boolean> {
     const { cluster, seeds = [] } = this.#start;
     const before = this.#lastPoll;
-    const generation = await highestRecordedGeneration(this.#objects, cluster); // Rises with each restore by an operator.
+    const generation = await highestRecordedGeneration(this.#objects, cluster); // An operator's restore raises it.
     const isSeedRunning = await isAnyRunning(seeds);
     this.#lastPoll = { generation, isSeedRunning };
     if (before === undefined) return false;

@@ -3,8 +3,9 @@
  * agent sorts the running members by rendezvous hash, and so computes the same order.
  *
  * - The first agent publishes if it can reach half of the region's members (`voters`), or if the fleet has no routers.
- * - Any other agent, including a first agent that reaches too few members, watches the publisher's heartbeats at a
- *   router. If they stop, for example because a certificate has expired, `PublisherFailover` lets it stand in.
+ * - If there are routers, every other agent watches the publisher's heartbeats at a router, and so does a first agent
+ *   that reaches too few members. If the heartbeats stop, for example because the publisher's certificate has expired,
+ *   `PublisherFailover` lets a watching agent stand in.
  */
 import { isUpFor, type Now, rendezvous } from "@patina/base";
 import type { BorderConfig } from "./config.js";
@@ -28,7 +29,7 @@ export class Election {
   readonly #view: RegionView;
   readonly #config: BorderConfig;
   readonly #failover: PublisherFailover;
-  /** Whether the last review chose this agent as the first in the order, rather than as a stand-in for another. */
+  /** Whether the last decision chose this agent as the first in the order, rather than as a stand-in for another. */
   #wasFirst = false;
 
   constructor(view: RegionView, config: BorderConfig, failover: PublisherFailover) {

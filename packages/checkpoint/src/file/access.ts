@@ -1,7 +1,8 @@
 /**
  * Chooses the owner, group and mode of a new file or folder in an object store that is a directory. Agents and
- * operators with different user ids may share such a store, so each new entry inherits the access of its parent folder.
- * Users other than the owner and the folder's group never get any permission.
+ * operators with different user ids may share such a store. A new entry therefore inherits its folder's access if that
+ * folder is shared with a group, or if root is writing into another user's folder. Users other than the owner and the
+ * folder's group then get no permission. In any other case, the process's own user and umask apply.
  *
  * The reasons are in ops/decisions/0093-share-a-directory-through-one-group.md.
  */
@@ -32,10 +33,7 @@ export const MODES = {
   private: { file: 0o600, folder: 0o700, umask: "077" },
 } as const;
 
-/**
- * Whether a folder is shared with its group. The setgid bit alone does not show that, because every directory inherits
- * the bit from its parent.
- */
+/** The setgid bit alone does not show sharing, because every directory inherits the bit from its parent. */
 export function isSharedWithGroup({ mode }: Ownership): boolean {
   return (mode & SHARING) === SHARING;
 }

@@ -78,7 +78,7 @@ export class Integrity implements IntegrityPort {
   async #correctDigest(table: string, bucket: number): Promise<boolean> {
     for (let tries = 0; tries < REBASES_MAX; tries++) {
       const reading = await this.#maintenance.readBucket(table, bucket);
-      // `expected` is the stored digest, and `found` is computed from the rows. `correctBucketDigest` replaces the stored digest.
+      // `expected` is the stored digest, and `found` is computed from the rows.
       if (reading.expected === reading.found) return true;
       if (this.#driver.database.repairs.correctBucketDigest(table, bucket, reading)) return true;
     }

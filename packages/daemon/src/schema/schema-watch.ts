@@ -1,7 +1,7 @@
 /**
  * Watches the schema of a running agent, and logs each new version that the cluster adopts. It warns if a schema that
  * was applied at this agent has been replaced by another agent's schema with the same version number. It also supplies
- * the findings for configured schema files that differ from the schema in use.
+ * the health warnings (`faults`) for configured schema files that differ from the schema in use.
  */
 import { type ChangedRow, originNode } from "@patina/base";
 import { type SchemaVersion, SCHEMAS_TABLE_NAME, type ReplicatedDatabase } from "@patina/database";
@@ -54,7 +54,7 @@ export class SchemaWatch {
     );
   }
 
-  /** Returns the findings about the schema files. The result is empty while the files match the schema in use. */
+  /** Returns the warnings about the schema files. The result is empty while the files match the schema in use. */
   faults(): FileFaults {
     const { monotonicMs } = systemNow();
     if (monotonicMs - this.#filesReadMs < READ_FILES_EVERY_MS) return this.#faults;
@@ -62,7 +62,8 @@ export class SchemaWatch {
     const { cluster, schemas } = this.#database;
     const version = this.#latest?.version;
     const files = this.#files.tryReadAndParse();
-    // These are the tables for which peers have sent rows or columns that this agent's schema does not define.
+    // Until a schema is applied to the cluster, each agent uses its own files, which may differ from those of its
+    // peers. `unplaced` names the tables for which peers have sent rows or columns that this agent's schema lacks.
     const unplaced = version === undefined ? schemas.tablesWithUnknownData() : [];
     const compared = JSON.stringify([files, unplaced]);
     if (compared !== this.#comparedInputs) {

@@ -19,7 +19,7 @@ export type AfterSlice = (bytes: number) => void;
 
 /**
  * Writes an image of the database at `path` to `imagePath`, which must not exist, and returns its description. After
- * the copy it blocks while it checks the image: run it in a worker. Throws `store-failed` if the copy is damaged.
+ * the copy it blocks while it checks the image: run it in a worker thread. Throws `store-failed` for a damaged copy.
  *
  * If the whole file is larger than `roomBytes`, the image leaves out its free pages.
  */
@@ -75,9 +75,12 @@ export function scrubImage(imagePath: string): void {
 }
 
 /**
- * Copies the database page by page in one read transaction. Pages keep their positions, so unchanged data yields the
- * same chunks as in the previous image. Copying in slices also lets other work use the disk, whereas `VACUUM INTO`
- * writes as fast as it can.
+ * Copies the database in one of two ways:
+ *
+ * - Normally page by page, in one read transaction. Pages keep their positions, so unchanged data yields the same
+ *   chunks as in the previous image. Copying in slices also lets other work use the disk.
+ * - With `VACUUM INTO`, if many pages are free or the file is larger than `roomBytes`. This omits the free pages, but
+ *   writes as fast as it can, and never calls `afterSlice`.
  */
 async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSlice, roomBytes: number): Promise<void> {
   const source = new Database(path, { readonly: true, fileMustExist: true });

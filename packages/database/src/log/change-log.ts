@@ -20,7 +20,7 @@ const DEAD_MIN = 2000;
 
 /** The entries of one version are numbered, and are called its parts. */
 const FIRST_PART = 0;
-/** Part numbers from here upwards are used by `appendPartialVersion`, for rows that arrive without the rest of their version. */
+/** Part numbers from here upwards are for rows that arrive without the rest of their version. */
 const FIRST_EXTRA_PART = 1 << 20;
 
 export class ChangeLog {
@@ -90,7 +90,7 @@ export class ChangeLog {
   }
 
   /**
-   * Checks about `keysMax` keys, one entry at least, and drops the dead ones. Call it inside a transaction of its
+   * Checks about `keysMax` keys, one entry at least, and removes the dead ones. Call it inside a transaction of its
    * connection.
    */
   sweep(keysMax: number): void {

@@ -20,7 +20,10 @@ function json<T>(schema: z.ZodType<T>): DetailsCodec<T> {
 
 /** A signature that authorises a token, with the signer's certificate. */
 const grant = z.object({ certificate: z.string(), signature: z.string(), at: timeMs });
-/** The fields that all these kinds share. `present` means that a restore keeps the record's current value. */
+/**
+ * The default fields of a kind. `present` means that restoring a backup does not revert the record: it keeps the value
+ * that it has in the cluster's latest replica.
+ */
 const inTokenTable = (form: string) => ({
   table: RECORD_TABLES.tokens,
   key: new KeyTemplate("id", form, ":"),
@@ -46,7 +49,10 @@ export const ACCESS_RECORDS = {
     ),
     lifetime: "with its token",
   },
-  /** `in-any-copy` means that a restore keeps a revocation if any replica has it. */
+  /**
+   * A restore keeps a revocation if any replica has it (`in-any-copy`). The latest replica alone is not enough, because
+   * it may be that of the revoked host, and lack that host's own revocation.
+   */
   revocation: {
     ...inTokenTable("revoked:<credential...>"),
     details: json(z.object({ by: z.string(), at: timeMs })),

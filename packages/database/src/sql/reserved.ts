@@ -13,7 +13,7 @@ export function isReserved(name: string): boolean {
   return lower.startsWith(RESERVED_PREFIX) || lower.startsWith("sqlite_");
 }
 
-/** Throws `sql-not-allowed` if a statement mentions a reserved name anywhere, whether quoted or not. */
+/** Throws `sql-not-allowed` if a statement mentions a reserved name, except in a string that is clearly a value. */
 export function assertNoReservedNames(tokens: readonly Token[]): void {
   const positions = new ValuePositions();
   tokens.forEach((token, at) => {

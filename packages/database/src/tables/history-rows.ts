@@ -6,7 +6,7 @@
  *   -81723    dropped 7 machines.note                                 a record, which has a negative number
  *
  * A record notes that one table or column was dropped or added. It has a row of its own, so that it survives even if
- * another member's version 7 overwrites this one.
+ * another member's version 7 overwrites this one. A version lists a name twice, as above, if its drop has a record.
  */
 import type { Hlc, NodeId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -36,10 +36,7 @@ export function readHistoryRows(db: Database, table: string): { versions: Histor
   return { versions: rows.filter(({ version }) => version > 0), records: rows.filter(({ version }) => version < 0) };
 }
 
-/**
- * A version lists a name twice to say that its drop has a record. Earlier releases write no records, and read the
- * repeated name as one drop.
- */
+/** Earlier releases write no records, so they list each name once. They read a repeated name as one drop. */
 function parseDropped(dropped: string): Map<string, boolean> {
   const names = dropped === "" ? [] : dropped.split(",");
   const hasRecordByName = new Map<string, boolean>();

@@ -28,7 +28,7 @@ export class StepTimer {
     this.#isIdle = true;
   }
 
-  /** Reschedules only an idle timer. Otherwise, a steady stream of calls would postpone the step for ever. */
+  /** If this replaced every pending step, a steady stream of calls would postpone the step for ever. */
   runAfterIfIdle(delayMs: number): void {
     if (this.#isIdle) this.runAfter(delayMs);
   }

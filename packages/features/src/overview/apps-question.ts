@@ -11,6 +11,7 @@ export interface AppsQuestion {
   readonly contains: string;
   /** If set, only this app is listed, and the filters are not used to select names. */
   readonly app: string | undefined;
+  /** Whether to sort by name alone. By default, apps are sorted into the groups `down`, `degraded` and `other`. */
   readonly isByName: boolean;
   readonly limit: number;
   /** The last app of the previous page, or an empty string for the first page. */

@@ -21,7 +21,8 @@ export const globalPage: Feature<GlobalContext, typeof uiSections> = {
 export const regionalPage: Feature<RegionalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, { ui }) {
-    // Only workers have this field, whether or not their fleet is standalone. Each request checks that separately.
+    // This tests for a worker: every worker has the field `standalone`, even in a fleet with routers. Whether the fleet
+    // really is standalone is checked for each request, by `assertStandalone`.
     if (context.standalone === undefined) return;
     addPageRoutes(context.routes, () => {
       assertStandalone(context);

@@ -11,7 +11,10 @@ import type { Cancel, Clock } from "@patina/view";
 import type { Assignments, Subscription } from "./assignments.js";
 import { allowedInterpretations } from "./readings.js";
 
-/** Lists beyond this size go into the next response. gRPC clients accept at most 4 MiB. */
+/**
+ * A list that would take a response beyond this size goes into the next response, unless it is the response's first
+ * list. gRPC clients accept at most 4 MiB.
+ */
 const RESPONSE_BYTES_MAX = 1 << 20;
 /** Texts from the client, such as its id, its region and its error messages, are truncated to this length. */
 export const TEXT_CHARS_MAX = 500;

@@ -54,7 +54,7 @@ export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
 
 /**
  * Returns the plan with the host added, or replaced if its name exists. Throws `bad-request` if another agent already
- * uses the address.
+ * uses the same ports at that address.
  */
 export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan; machine: FleetHost } {
   const existingHost = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
@@ -75,7 +75,8 @@ export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan;
     );
   }
   const machines = index === -1 ? [...plan.machines, machine] : plan.machines.with(index, machine);
-  // `existing_regions` records the regions that ran before the fleet had routers.
+  // The first router must find the region that is already running, so its configuration will list workers to contact
+  // in each of the `existing_regions`.
   const endsStandalone = plan.standalone === true && isRouter(machine);
   const standaloneChanges = endsStandalone ? { standalone: undefined, existing_regions: plan.regions } : {};
   return { plan: { ...plan, ...standaloneChanges, machines }, machine };

@@ -3,7 +3,8 @@
  * and checks ("items"), and takes seconds to add them back. Two things therefore have to wait:
  *
  * - A missing item does not count as lost yet, because it may return.
- * - A new service is not reported yet, because its checks may still be loading.
+ * - A new service that appears while items are missing is held back, because its checks may still be loading. Normally
+ *   nothing is missing, so a new service is reported right after the poll in which it appears.
  *
  * Each wait is a `PossibleReload`, which is over after three consecutive polls without a sign of a reload.
  */
@@ -59,8 +60,7 @@ export class ReloadWaits {
   }
 
   /**
-   * Releases a new service once its wait is over, or none of the awaited items is missing any more. Normally nothing
-   * is missing, so a service is released right after the poll in which it appears.
+   * Stops holding back a new service once its wait is over, or none of the items that it awaits is missing any more.
    */
   releaseNewServices(): void {
     for (const [id, wait] of this.#waitByNewService) {

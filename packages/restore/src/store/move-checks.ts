@@ -47,7 +47,7 @@ export async function assertOwnsAllClusters(
 
 /** Detects two URLs for the same empty store, by writing an object through one and looking for it through the other. */
 export async function assertDistinctStores(oldStore: ObjectStore, newStore: ObjectStore): Promise<void> {
-  // The caller has already checked that the new store is not in use, so it cannot be an old store with checkpoints.
+  // The caller has already checked that the new store is not in use. If the old store is in use, the two must differ.
   if (await hasCheckpoints(oldStore)) return;
   const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;
   await newStore.putIfAbsent(key, Buffer.from('{"fmt":1}'));

@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes the header of the sealed (encrypted) UDP datagrams that carry membership gossip. The format is:
  *
- *   magic u8 · version u8 · key epoch u32 · cluster tag u32 · node 16 bytes · boot u64 · counter u64     (42 bytes, clear)
+ *   magic u8 · version u8 · key epoch u32 · cluster tag u32 · node 16 bytes · boot u64 · counter u64  (42 bytes, clear)
  *   ciphertext · tag 16 bytes                                               (AES-256-GCM, with the header as its AAD)
  *
  * The receiver derives the decryption key from the header. The header is not encrypted, but reveals no more than the

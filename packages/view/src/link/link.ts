@@ -1,6 +1,6 @@
 /**
- * A link connects a router to a region, or a worker to the routers. Callers use it to subscribe to an app (`subscribe`),
- * or to fetch an app once (`fetchOrPing`). `Part` is the type of one app's state.
+ * A link connects a router to a region, or a worker to the routers. Callers use it to subscribe to an app, or to fetch
+ * an app once. `Part` is the type of one app's state.
  *
  * Of the agents at the other end, one is the primary, which sends the subscribed apps. If it disconnects, or stays
  * silent while another agent responds, the link fails over, and requests all apps again from the new primary.
@@ -43,8 +43,8 @@ export class Link<Part> extends LinkStatus<Part> {
     this.options = options;
     // During a failover, the former primary still sends apps too, so a request to unsubscribe must go to both
     // primaries.
-    const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
-    this.mirror = new Mirror({ ...options, sendToBothPrimaries: tellAll, resumingMax: options.config.resumingMax });
+    const sendToBothPrimaries = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
+    this.mirror = new Mirror({ ...options, sendToBothPrimaries, resumingMax: options.config.resumingMax });
 
     // Network events enter here. The callbacks run only later, so they can use components that are created below.
     this.peers = new Peers(options, {
@@ -82,7 +82,7 @@ export class Link<Part> extends LinkStatus<Part> {
     return this.peers.inOrder().map(({ api }) => api);
   }
 
-  /** Subscribes to the app. `saved` is a cached state from before this process restarted, if there is one. */
+  /** `saved` is the app's cached state from before this process restarted, if there is one. */
   subscribe(app: string, wantsAllColumns: boolean, saved?: SavedEntry<Part>): void {
     if (this.mirror.isSubscribed(app, wantsAllColumns)) return;
     this.mirror.subscribe(app, wantsAllColumns, this.options.clock.monotonicMs(), saved);

@@ -22,6 +22,7 @@ export class Pinger<Part> {
   #cancelPing: Cancel | undefined;
   #isIdle = true;
   #isClosed = false;
+  /** When `#lookForBetterAgent` last pinged another agent, to compare it with the current one. */
   #comparedMs = -Infinity;
 
   constructor(link: PingedLink<Part>) {
@@ -71,7 +72,7 @@ export class Pinger<Part> {
     const { config, peers, rounds } = this.#link;
     const { primary } = peers;
     if (primary === undefined) return;
-    // `flawedSinceMs` is Infinity for a healthy primary, so no comparison is ever due.
+    // `flawedSinceMs` is when the primary's problems began. For a healthy primary it is Infinity, so no ping is due.
     const isDue = nowMs - Math.max(primary.flawedSinceMs, this.#comparedMs) >= config.compareEveryMs;
     if (!isDue || peers.candidates().length < 2) return;
     this.#comparedMs = nowMs;

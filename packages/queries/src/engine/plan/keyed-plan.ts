@@ -7,8 +7,8 @@
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
  *
- * Such a statement is a `rowsSql`. With a LEFT JOIN, GROUP BY or LIMIT, the result rows do not show every match. Only
- * then is there also a `matchesSql`, which reads just the matches.
+ * Each generated statement above is a `rowsSql`. In some queries, such as those with a LEFT JOIN, GROUP BY or LIMIT,
+ * the result rows do not show every match. Only those queries also get a `matchesSql`, which reads just the matches.
  */
 import { conjunctsOf } from "@patina/database/threads";
 import { type Equalities, equalitiesOf } from "./equalities.js";

@@ -34,8 +34,9 @@ const AGENT_TOLERANCE = {
 } as const;
 
 /**
- * Restores the data directory if necessary, and may wait indefinitely for the store. Returns what was restored, any
- * problems with the store, and the agent's generation, a number that rises each time an operator restores the cluster.
+ * Restores the data directory if necessary, and in that case may wait indefinitely for the store. Returns what was
+ * restored, any problems with the store, and the agent's generation, a number that rises each time an operator restores
+ * the cluster.
  */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
@@ -52,7 +53,7 @@ export async function restoreIfNecessary(
   const generation = await prepareOrWait({
     objects: store === undefined ? undefined : await openStore({ store, keyFile }, AGENT_TOLERANCE),
     cluster: config.cluster.name,
-    claimant: ownershipEvidenceOf(credentials), // Identifies the fleet, so that the agent does not use another fleet's store.
+    claimant: ownershipEvidenceOf(credentials), // Keeps the agent from using another fleet's store.
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     ...startOptions,

@@ -1,7 +1,7 @@
 /**
  * Keeps an agent from writing to an object store that belongs to another fleet, for example because of a wrong URL. A
- * store identifies its fleet by the cluster's CAs, and `assertMayWrite` checks them before each write. When the agent starts to
- * trust a new CA, this class also records that CA in the store.
+ * store identifies its fleet by the cluster's CAs, and `assertMayWrite` checks them before each write. When the agent
+ * starts to trust a new CA, this class also records that CA in the store.
  */
 import {
   type Claimant,
@@ -36,10 +36,7 @@ export class StoreOwnership {
     this.checkInBackground();
   }
 
-  /**
-   * Checks the ownership in the background. Call it when the CAs change, because the store must record every step of a
-   * rotation.
-   */
+  /** Call this when the CAs change, because the store must record every step of a rotation. */
   checkInBackground(): void {
     this.assertMayWrite().catch(this.#options.onFailed);
   }

@@ -44,8 +44,8 @@ export class TimerInputs {
   }
 
   /**
-   * Delivers `sync`, once the timer has reached the front of the queue. `wouldSyncDiskAt` says whether this round will flush
-   * the log to disk, which would block the main thread. If so, the background thread flushes the log before the round.
+   * Delivers `sync`, once the timer has reached the front of the queue. Some rounds flush the log to disk, which would
+   * block the main thread. Before such a round, the background thread flushes the log.
    */
   #startAntiEntropyRound(input: Input): void {
     const steps = this.#steps;

@@ -20,8 +20,8 @@ export function checkMajority(hosts: readonly ObservedHost[], askRouters: () => 
   const departed = hosts.filter(
     ({ agent, presence }) => presence === "silent" && !countsTowardsMajority(agent, presence),
   );
-  // A host that gossip suspects is not up for "work", and so does not count as responding. An isolated agent suspects
-  // all its peers before it declares any peer dead, so it notices its isolation in time.
+  // `isUpFor("work")` is strict: it excludes even a host that gossip merely suspects. An isolated agent suspects all
+  // its peers before it declares any peer dead, so it notices its isolation in time.
   const responding = voters.filter(({ agent }) => isUpFor("work", agent.state));
   const isMinorityAmong = (hostCount: number): boolean => responding.length * 2 < hostCount;
 

@@ -23,7 +23,7 @@ export function nameWrites(
   nowMs: number,
 ): RowWrite[] | "already-recorded" {
   const { database, nodeId } = daemon;
-  // `buildNameWrites` returns the write for the name row, or an empty list if the table already has that row.
+  // This list is empty if the name row already exists.
   const missingRows = database.workers.buildNameWrites(nodeId, worker);
   if (missingRows.length === 0) return "already-recorded";
   // Catch up first. A host that has lost its disk cannot see its earlier records yet, and would record itself as new.

@@ -56,8 +56,7 @@ export class OwnRemovalHandler {
   async #revertOrCompleteRemoval(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
-    // An "order" is a replicated administrative record about a worker. `buildCancellation` builds the write that cancels an
-    // order.
+    // An "order" is a replicated administrative record about a worker.
     const writesToCancel = (order: `clearing/${string}` | `absence/${string}`) => [
       database.orders.buildCancellation(worker, order, this.#daemon.now().wallMs),
     ];
@@ -85,7 +84,8 @@ export class OwnRemovalHandler {
       }
     }
 
-    // Step 3. Cancel the `absence` order, which records that this host is away, and any automatic removal.
+    // Step 3. Cancel the `absence` order, which records that this host is away, and whether it was automatically
+    // removed.
     const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
     await writeRows(this.#daemon, writesToCancel(`absence/${nodeId}`));
@@ -100,29 +100,29 @@ export class OwnRemovalHandler {
   /** Rewrites the rows that an automatic removal has deleted. `droppedRows` has kept a local copy of each row. */
   async #rewriteDeletedRows(): Promise<void> {
     const { database, log } = this.#daemon;
-    let rescuedCount = 0;
+    let rewrittenCount = 0;
     let failure: string | undefined;
     for (let hasMore = true; hasMore;) {
       const next = database.droppedRows.nextRewrites(RESCUES_AT_ONCE_MAX);
-      const failures = await Promise.all(next.rewrites.map(async (rescue) => this.#rescue(rescue)));
+      const failures = await Promise.all(next.rewrites.map(async (rewrite) => this.#rewriteRow(rewrite)));
       const done = next.rewrites.filter((_, at) => failures[at] === undefined);
       // Discard the local copies (`kept`) of the rows that need no retry.
       database.droppedRows.discardCopies(done.map(({ kept }) => kept));
-      rescuedCount += done.length;
+      rewrittenCount += done.length;
       failure ??= failures.find((it) => it !== undefined);
       hasMore = next.hasMore;
     }
     this.failure = failure;
     if (failure !== undefined) this.#isCheckDue = true; // The next tick retries the failed rows.
-    if (rescuedCount > 0)
-      log.warn({ rows: rescuedCount }, "wrote this worker's rows again, which the region had dropped in its absence");
+    if (rewrittenCount > 0)
+      log.warn({ rows: rewrittenCount }, "wrote this worker's rows again, which the region had dropped in its absence");
   }
 
   /**
    * Rewrites one row. Returns an error message if the write has to be retried. The error `not-owner` is not retried,
    * because a machine that has moved to another region must stay in that region.
    */
-  async #rescue({ write }: RowRewrite): Promise<string | undefined> {
+  async #rewriteRow({ write }: RowRewrite): Promise<string | undefined> {
     return writeRows(this.#daemon, [write]).then(
       () => undefined,
       (thrown: unknown) => (asAppError(thrown).code === "not-owner" ? undefined : messageOf(thrown)),

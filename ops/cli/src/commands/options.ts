@@ -1,7 +1,7 @@
 /**
  * Defines the options that most commands share, and decides which fleet a command works on. A fleet that the user has
- * specified comes first (see `loadSpecifiedFleet`), followed by the fleet directory that `patina fleet init` created. Read-only
- * commands finally fall back to the local sockets of this host's agents.
+ * specified comes first (see `loadSpecifiedFleet`), followed by the fleet directory that `patina fleet init` created.
+ * Read-only commands finally fall back to the local sockets of this host's agents.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -112,12 +112,12 @@ function isWebSocketUpgrade({ headers }: IncomingMessage): boolean {
 
 /**
  * Serves a request normally and ignores the upgrade that it offers, as a server may (RFC 9110, 7.8). Some clients offer
- * `h2c` with every request. Node reads no body after such an offer, so a request with a body is rejected.
+ * `h2c` with every request. Two kinds of request are rejected instead: one with a body, because Node reads no body
+ * after such an offer, and a WebSocket upgrade, which gets here only if its path has no handler.
  */
 function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: Socket): void {
   const hasBody =
     request.headers["transfer-encoding"] !== undefined || Number(request.headers["content-length"] ?? 0) > 0;
-  // A WebSocket upgrade gets here only if its path has no handler, hence the 404.
   if (hasBody || isWebSocketUpgrade(request)) {
     const status = hasBody ? "400 Bad Request" : "404 Not Found";
     stream.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => stream.destroy());

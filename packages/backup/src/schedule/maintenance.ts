@@ -3,8 +3,8 @@
  * store.
  *
  * - Pruning deletes expired checkpoints once a day.
- * - A test restore ("drill") is attempted every hour, until the newest base (full checkpoint) has passed one that day.
- *   It restores the newest checkpoint, which includes restoring the base on which that checkpoint builds. A member does
+ * - A test restore ("drill") restores the newest checkpoint, and with it the base (full checkpoint) on which that
+ *   checkpoint builds. The newest base must pass one drill a day, and is tried every hour until it does. A member does
  *   not test a base that it took itself, unless it is alone. If a drill fails, `upkeep.ts` repairs the backup.
  */
 import { partsOfId, prune, type PruneReport, type Proof, type RetentionName } from "@patina/checkpoint";
@@ -95,8 +95,8 @@ export class CheckpointMaintenance {
         objects,
         cluster: cluster.name,
         policy,
-        noted: announcedIds,
-        by: self.slice(0, 8),
+        noted: announcedIds, // Reveals whether checkpoints are missing from the store's listing.
+        by: self.slice(0, 8), // Tells simultaneous runs apart.
         isDryRun: false,
         force: false,
       }),
@@ -104,7 +104,7 @@ export class CheckpointMaintenance {
   }
 }
 
-/** The newest base, unless it was already verified today. */
+/** The newest base, unless it has already passed a drill today. */
 export function baseToDrill(notes: readonly CheckpointNote[], nowMs: number): string | undefined {
   // An announcement's `level` says what it announces, and its `manifest` is the checkpoint's id.
   const baseId = notes.find(({ level }) => level === "base")?.manifest;

@@ -6,7 +6,7 @@ import { parseSchema, type Schema } from "../tables/schema.js";
 
 /** Returns names of the form `table.column`. Returns none if this release cannot read the new schema. */
 export function addedColumns(current: Schema, newSchemaSql: string): string[] {
-  const currentNames = namesIn(current);
+  const currentNames = namesIn(current); // Has both tables and columns, such as `machines` and `machines.app`.
   const newSchema = parseIfReadable(newSchemaSql);
   if (newSchema === undefined) return [];
   return [...namesIn(newSchema)].filter((name) => {

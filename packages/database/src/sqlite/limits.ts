@@ -1,9 +1,9 @@
 /**
  * The size limits of an agent's database, and their defaults. They bound the memory, the disk space and the time that
- * writes can use. A write that exceeds a limit is rejected with a specific error, before anything is committed.
+ * writes can use. A write that is too large is rejected before anything is committed. Caches evict old entries instead.
  */
 export interface DatabaseLimits {
-  /** Rows per transaction. Larger loads must be split, because peers apply a version in one go and must not stall. */
+  /** Rows per transaction. Peers apply a transaction in one go and must not stall, so larger loads must be split. */
   readonly transactionRowsMax: number;
   /** How often a transaction's SQL may touch rows. Each time takes memory until the transaction ends. */
   readonly touchesMax: number;
@@ -25,8 +25,9 @@ export interface DatabaseLimits {
   /** The largest size of the file in pages, by default SQLite's limit. Beyond it a write fails as on a full disk. */
   readonly pagesMax: number;
   /**
-   * The total size of the quarantine. When it is full, a change that cannot be applied is fetched again until there is
-   * room, and later changes from the same origin wait. Other origins are not affected, and nothing is lost.
+   * The total size of the quarantine, which holds peers' changes that cannot be applied. When it is full, such a change
+   * is fetched again until there is room, and later changes from the same writer wait. Other writers are not affected,
+   * and nothing is lost.
    */
   readonly quarantineBytesMax: number;
   /**

@@ -71,17 +71,16 @@ export class Members {
     for (const row of rows) this.#cacheRow(row);
   }
 
-  /** Sets this node's new database id. */
   setOwnDbId(db: DbId): void {
     this.#self.db = db;
   }
 
   /** Refreshes the cache. Call it after the row with this key has changed. */
-  reload(node: string): void {
-    if (EVENT_KEYS.some((key) => key.partsIn(node) !== undefined)) return;
-    const row = this.#read.get(node) as Row | undefined;
-    this.#rowsByKey.delete(node);
-    this.#enlisted.delete(node);
+  reload(rowKey: string): void {
+    if (EVENT_KEYS.some((key) => key.partsIn(rowKey) !== undefined)) return;
+    const row = this.#read.get(rowKey) as Row | undefined;
+    this.#rowsByKey.delete(rowKey);
+    this.#enlisted.delete(rowKey);
     if (row !== undefined) this.#cacheRow(row);
     this.#lists = undefined;
   }
@@ -187,7 +186,6 @@ export class Members {
     return { table: MEMBERS_TABLE.name, values: { node, db: entry.db, evicted: 1n } };
   }
 
-  /** The write that records that a node was not running during a restore (see `wasAbsentAtRestore`). */
   buildAbsentAtRestoreWrite(node: NodeId): RowWrite {
     return { table: MEMBERS_TABLE.name, values: { node: ABSENT_AT_RESTORE.key.of(node), db: "", evicted: 1n } };
   }

@@ -25,7 +25,10 @@ export interface TableSchema {
   readonly appColumn: string | undefined;
   /** The column with the worker that owns the row, from `-- @owner`. Only that worker may write the row. */
   readonly ownerColumn: string | undefined;
-  /** Whether the table has the annotation `-- @machines`. Earlier releases ignore it as an ordinary comment. */
+  /**
+   * Whether `-- @machines` marks the table's rows as machines (app instances). If no table has the mark, all tables
+   * with an `appColumn` hold machines. Earlier releases ignore the mark as an ordinary comment.
+   */
   readonly isOfMachines: boolean;
 }
 

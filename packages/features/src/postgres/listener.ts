@@ -36,6 +36,7 @@ export async function startListener(daemon: Daemon, settings: ListenerSettings):
     ...settings,
     protocol: (auth) => ({
       onConnection: postgresConnections(agentOf(auth)),
+      // `names` are offered by ALPN. `silentMs` limits the wait for a client's first byte, and for its handshake.
       tls: { names: ["postgresql"], silentMs: limits.loginMs },
       connectionsMax: limits.connectionsMax,
       lastAnswersMs: LAST_ANSWERS_MS,

@@ -31,15 +31,15 @@ export class AbsenceChecks {
   }
 
   /**
-   * Whether a missing service is really gone. `name` is undefined if the service has no row to protect, in which case
-   * Consul is not asked. Throws if Consul cannot tell, or keeps contradicting its own list.
+   * Whether an unlisted service is really gone. `name` is undefined if the service has no row to protect. It then
+   * counts as gone without asking Consul. Throws if Consul cannot tell, or keeps contradicting its own list.
    */
   async isGone(id: string, name: string | undefined): Promise<boolean> {
     if (name === undefined) {
       this.#unlistedCounts.delete(id);
       return true;
     }
-    if (await this.#isAbsent(id, name)) {
+    if (await this.#askIfGone(id, name)) {
       this.#unlistedCounts.delete(id);
       this.#absentIds.add(id);
       return true;
@@ -63,15 +63,15 @@ export class AbsenceChecks {
   }
 
   /**
-   * Asks Consul about one service. Only such a request tells "absent" from "forbidden", because lists simply omit what
+   * Asks Consul about one service. Only such a request tells "gone" from "forbidden", because lists simply omit what
    * the token may not read.
    */
-  #isAbsent(id: string, name: string): Promise<boolean> {
+  #askIfGone(id: string, name: string): Promise<boolean> {
     // Some ids cannot be written in a request path. In that case, ask for all instances of the service's name.
-    return isUsableInUrlPath(id) ? this.#isAbsentById(id) : this.#isAbsentByName(id, name);
+    return isUsableInUrlPath(id) ? this.#askIfGoneById(id) : this.#askIfGoneByName(id, name);
   }
 
-  async #isAbsentById(id: string): Promise<boolean> {
+  async #askIfGoneById(id: string): Promise<boolean> {
     const reply = await this.#api.ask(`/v1/agent/service/${encodeURIComponent(id)}`);
     if (reply.status === 403) throw tokenRefused(id);
     if (reply.status === 404 && UNKNOWN_ID_WORDING.test(reply.body)) return true;
@@ -79,7 +79,7 @@ export class AbsenceChecks {
     return false;
   }
 
-  async #isAbsentByName(id: string, name: string): Promise<boolean> {
+  async #askIfGoneByName(id: string, name: string): Promise<boolean> {
     if (!isUsableInUrlPath(name))
       throw new Error(
         `Consul cannot confirm that the service ${id} is gone: delete its row, and restart the registrar`,

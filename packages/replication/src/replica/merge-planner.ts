@@ -1,6 +1,6 @@
 /**
  * Decides when this member merges a peer, which means copying all of the peer's rows instead of fetching single
- * transactions (versions). There are three reasons for a merge, and a helper class watches for each:
+ * transactions (versions). This file handles three reasons for a merge, and a helper class watches for each:
  *
  * - `behind`: very many versions are missing here.
  * - `lost-writer`: a peer has sent version 5 without one row, because version 8 overwrites that row. This replica is
@@ -40,8 +40,7 @@ export class MergePlanner {
    * omit the writers of which both replicas hold the same versions.
    */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
-    this.#lostWriterRepair.markLostIfWriterLacks(peer, theirs); // A version is lost if even its writer lacks it.
-    // Postpone the lost-writer repair if this peer can send the lost versions after all.
+    this.#lostWriterRepair.markLostIfWriterLacks(peer, theirs);
     this.#lostWriterRepair.postponeIfPeerCanSupply(theirs, now);
     this.#merge.noteWriterCount(theirs.size); // A merge's timeout grows with the number of writers.
     return this.#farBehind.needsSnapshot(theirs, now) ? this.#merge.begin(peer, "behind", now) : [];
@@ -60,8 +59,8 @@ export class MergePlanner {
     // A replica that has become complete in another way need not resume an interrupted merge.
     if (this.#database.isComplete) this.#merge.dropInterrupted();
 
-    // A lost-writer repair merges one peer after another. `nextPeer` marks the repair as done if no peer is left, so
-    // check for the repair's end after that call.
+    // A lost-writer repair merges one peer after another. If no peer is left, the call below marks the repair as done,
+    // so check for the repair's end afterwards.
     const repairPeer = this.#lostWriterRepair.advanceAndPickPeer(peers, now);
     const repairEndEffects = this.#endLostWriterRepairIfDone();
     if (repairEndEffects.length > 0) return repairEndEffects;
@@ -110,9 +109,9 @@ export class MergePlanner {
 
   // News for the `lost-writer` case.
 
-  /** Records whether the peer is complete (`isComparable`), which makes it a good source for the repair. */
-  setPeerComplete(peer: NodeId, isComparable: boolean): void {
-    this.#lostWriterRepair.setPeerComplete(peer, isComparable);
+  /** A complete peer is a good source for the repair. */
+  setPeerComplete(peer: NodeId, isComplete: boolean): void {
+    this.#lostWriterRepair.setPeerComplete(peer, isComplete);
   }
 
   /** Handles a peer that holds exactly this replica's versions, and so cannot supply a missing version. */

@@ -109,14 +109,14 @@ export class Reconciliation {
     return { kind: "wake", afterMs: this.#antiEntropy.nextRoundAfterMs(), timer: { kind: "sync" } };
   }
 
-  /** Starts a round with a peer, unless a round is running. An idle round may be skipped, unless `isHurried`. */
-  onRoundDue(peers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
+  /** Starts a round with a peer, unless a round is running. An idle round may be skipped. */
+  onRoundDue(peers: readonly NodeId[], now: Now, mustNotSkip = false): ReplicaEffect[] {
     const revision = this.#database.held.revision;
     // A round is idle if no peer has differed, no version was added, and no dependency is missing (`isComplete`).
     const hasNews = this.#hasDiffered || revision !== this.#revisionAtRound || !this.#database.isComplete;
     this.#hasDiffered = false;
     this.#revisionAtRound = revision;
-    const isSkipped = this.#antiEntropy.countRoundAndCheckSkip(hasNews || isHurried);
+    const isSkipped = this.#antiEntropy.countRoundAndCheckSkip(hasNews || mustNotSkip);
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.scheduleNextRound()];
@@ -256,7 +256,8 @@ export class Reconciliation {
     now: Now,
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
-    if (this.#planner.isMergingMissingVersions) return []; // The snapshot that is being merged brings nearly all versions anyway.
+    // The snapshot that is being merged brings nearly all versions anyway.
+    if (this.#planner.isMergingMissingVersions) return [];
     return this.#requests.request(from, gaps, now, timeoutMs);
   }
 }

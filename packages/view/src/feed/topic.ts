@@ -4,7 +4,7 @@
  *
  * 1. After a change, `read` asks this agent's data source for the app. The reply has a state (`part`) or a `failure`.
  * 2. If subscribers would see a difference, the reply becomes the topic's present version.
- * 3. For each subscriber, `updateSince` takes the version that was delivered last, and returns a patch or the whole state.
+ * 3. `updateSince` takes the version that a subscriber was sent last, and returns a patch or the whole state.
  */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply } from "../wire/messages.js";
@@ -45,7 +45,7 @@ export class Topic<Reader> {
     this.#messages = new TopicMessages(app, format, options.clock);
   }
 
-  /** False until the source has supplied the app's first state. */
+  /** False until the source has supplied its first reply, which may be a failure. */
   get hasInitialState(): boolean {
     return this.#present !== undefined;
   }
@@ -107,7 +107,7 @@ export class Topic<Reader> {
     if (isMomentary && this.#options.clock.monotonicMs() > this.#lastReadAtMs) this.read();
   }
 
-  /** Makes the source's reply the present version. `reply` is undefined while the source is waiting for the app. */
+  /** Starts a new version if the reply differs. `reply` is undefined while the source is waiting for the app. */
   #onReply(reply: AppReply<AnyPart> | undefined): void {
     this.isWithheld = reply === undefined;
     if (reply === undefined) return;

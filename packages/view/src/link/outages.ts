@@ -19,7 +19,7 @@ interface Failure {
 export class Outages<Part> {
   /** The last failed request of the present outage, or undefined if there is no outage. */
   current: Failure | undefined;
-  /** Decides whether the region is lost. Only a router's links have a watch, and the option `isRegionSilent`. */
+  /** Decides whether the region is lost. It exists only on a router, whose links set the option `isRegionSilent`. */
   readonly contactWatch: ContactWatch | undefined;
   readonly #options: LinkOptions<Part>;
   readonly #peers: Peers<Part>;

@@ -19,7 +19,7 @@ interface LinkComponents<Part> {
   /** The cache of the subscribed apps. */
   readonly mirror: Mirror<Part>;
   readonly peers: Peers<Part>;
-  /** The lookups in progress. Each lookup (a "round") asks one peer after another, until it gets a good response. */
+  /** The lookups and pings in progress. Each is a "round" that asks one peer after another for a good response. */
   readonly rounds: Rounds<Part>;
   /** Switches from one primary to another. */
   readonly failover: Failover<Part>;
@@ -59,7 +59,7 @@ export class ReplyHandler<Part> {
     if (peer !== peers.primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
-      mirror.storeReply(reply, nowMs); // Stores the app's state in the cache.
+      mirror.storeReply(reply, nowMs);
     } else if ("whole" in reply) {
       mirror.finishFullLoad(); // Deletes the cached apps that the primary has not sent.
       onStatusChange();
@@ -69,7 +69,7 @@ export class ReplyHandler<Part> {
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
     const { failover, peers, rounds } = this.#link;
     const requestId = answer.answered;
-    const request = peer.removePendingRequest(requestId); // Removes the request from the peer's pending requests.
+    const request = peer.removePendingRequest(requestId);
     if (request === undefined) return;
 
     // Each restore raises a region's generation. A peer with a lower generation still has the old data, so reject it.
@@ -98,7 +98,6 @@ export class ReplyHandler<Part> {
       this.#acceptAsPrimary(peer, answer, request.sentMs);
     }
 
-    // The round passes a good response to its callers. Otherwise, it tries the next peer.
     if (round !== undefined) rounds.deliverOrTryNextPeer(round, peer, answer, request.sentMs);
   }
 
@@ -112,7 +111,8 @@ export class ReplyHandler<Part> {
     if (peer !== peers.primary) failover.switchTo(peer);
     // After a switch, the apps that have changed in the last seconds are requested first.
     mirror.prioritize(answer.recent ?? []);
-    mirror.recordPingResponse(sentMs, answer); // The cache is current up to `sentMs`, minus the lag that the peer reports.
+    // The cache is current up to `sentMs`, minus the lag that the peer reports.
+    mirror.recordPingResponse(sentMs, answer);
     this.#cacheCurrentAtMs = peer.isBehind || peer.problemScore > 0 ? -Infinity : sentMs;
     const hasStalenessChanged = staleness.update(sentMs, answer);
     const hasReachabilityChanged = outages.noteResponse();

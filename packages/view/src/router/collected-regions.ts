@@ -35,7 +35,7 @@ export class CollectedRegions {
   readonly answers: RegionAnswer[] = [];
   /** The regions from which the app has only just been requested, and whose reply may still arrive. */
   readonly awaited = new Set<string>();
-  /** For each live region, a function that computes how far this router currently lags behind it. */
+  /** For each live region, a function that computes the current delay between its agent and this router. */
   readonly liveAges: SnapshotData["ageMs"][] = [];
   /** When the snapshot has to be rebuilt even if nothing changes. */
   expiresAtMs = Infinity;
@@ -70,15 +70,16 @@ export class CollectedRegions {
 
   /** Adds the machines of a region in which an agent is sending the app's changes to this router. */
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
-    // That agent may itself lag behind its region. Its lag becomes the answer's age.
+    // The data ages on two hops. The first is from the region to that agent, and its delay is stored in the answer.
     const agentDelays = delaysOf(link, entry, nowMs);
     // If the cache lacks some columns or long values, a caller that needs whole rows gets a warning.
     const stateForCaller = flagIncompleteRows(this.#need, appState);
     const machinesWithAge = liveAnswer(region, stateForCaller, agentDelays);
     this.answers.push(machinesWithAge);
-    // The router's lag behind the agent changes with every ping, so it is computed whenever the snapshot is served.
-    const computeRouterLag = regionAgeFunction(link.mirror, entry, region);
-    this.liveAges.push(computeRouterLag);
+    // The second is from the agent to this router. Its delay changes with every ping, so it is computed whenever the
+    // snapshot is served.
+    const computeRouterDelay = regionAgeFunction(link.mirror, entry, region);
+    this.liveAges.push(computeRouterDelay);
   }
 
   /**

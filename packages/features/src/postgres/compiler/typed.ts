@@ -1,9 +1,9 @@
 /**
- * Defines `TypedSql`, the value that the PostgreSQL-to-SQLite compiler passes around: a fragment of SQLite's SQL together
- * with its PostgreSQL type. This file also has the rules for implicit conversions.
+ * Defines `TypedSql`, the value that the PostgreSQL-to-SQLite compiler passes around: a fragment of SQLite's SQL
+ * together with its PostgreSQL type. This file also has the rules for implicit conversions.
  *
- * The type `unknown` belongs to a literal or parameter that takes its type from its context, and `any`
- * to a value whose type is known only at run time.
+ * The type `unknown` belongs to a literal or parameter that takes its type from its context, and `any` to a value whose
+ * type is known only at run time.
  */
 import type { SqlValue } from "@patina/base";
 import { sqlStateError } from "../refusals.js";
@@ -69,16 +69,15 @@ export function scaleOf(value: Shape): number | undefined {
   return value.type === "int8" ? 0 : value.scale;
 }
 
-/** Whether `from` converts implicitly to `to`. */
 export function convertsImplicitly(from: SqlType, to: SqlType): boolean {
   if (from === to || from === "unknown" || from === "any" || to === "any") return true;
-  // `arrayItemTypeOf` gives an array's item type. Only arrays of numbers widen.
+  // Among arrays, only those of numbers widen.
   const [fromItem, toItem] = [arrayItemTypeOf(from), arrayItemTypeOf(to)];
   if (fromItem !== undefined && toItem !== undefined) return isNumber(fromItem) && convertsImplicitly(fromItem, toItem);
   return WIDENING.some((chain) => chain.includes(from) && chain.indexOf(from) < chain.indexOf(to));
 }
 
-/** Converts a value implicitly, or throws. */
+/** Converts a value, or throws. Besides the pairs in `convertsImplicitly`, it also converts text to a time. */
 export function coerce(value: TypedSql, type: SqlType): TypedSql {
   const { sql, literal, parameter } = value;
   // An untyped parameter takes the requested type, and keeps that type for the whole statement.

@@ -45,7 +45,7 @@ function numberIfNumeric(text: string): Value {
 /** Decodes a value in the binary format. Returns undefined if the bytes are not a valid value of this type. */
 function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefined {
   const { length } = bytes;
-  if (arrayItemTypeOf(type) !== undefined) return binaryArray(bytes); // Only an array type has an item type.
+  if (arrayItemTypeOf(type) !== undefined) return binaryArray(bytes);
   if (type === "bytea") return bytes;
   if (oid === UUID) return bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   // Binary `jsonb` is a version byte followed by JSON text.

@@ -115,7 +115,7 @@ export class IncrementalUpdater<Query> {
     const groups = new Set<string>();
     for (const [source, keys] of keysBySource) {
       for (const key of keys) {
-        // `refreshAndListGroups` rereads the row's matches, and returns the group of each old and each new match.
+        // The list has the group of each old and each new match of the row.
         for (const group of this.#matches.refreshAndListGroups(source, key)) groups.add(group);
       }
     }
@@ -137,7 +137,7 @@ export class IncrementalUpdater<Query> {
    */
   #touchesAnyMatch(keysBySource: KeysBySource<Query>): boolean {
     for (const [source, keys] of keysBySource) {
-      let touchedCount = 0;
+      let touchedCount = 0; // The lists below have an entry for each old and each new match, even without GROUP BY.
       for (const key of keys) touchedCount += this.#matches.refreshAndListGroups(source, key).length;
       if (touchedCount > 0) return true;
     }

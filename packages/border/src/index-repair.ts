@@ -19,7 +19,8 @@ export function rowsToRepublish(
     const indexRow = indexed.get(row.app);
     if (!needsRepair(indexRow, row.class)) continue;
     const isAbsentFromIndex = indexRow?.class === undefined;
-    // A vanished app's row stays in `expected` for a while. If the index has already dropped it, do not bring it back.
+    // After an app has left the region, its row stays in `expected` for a while, with `isObserved` set to false. If the
+    // index no longer lists that app, do not bring it back.
     if (!row.isObserved && isAbsentFromIndex) continue;
     wrongRows.push(row);
   }

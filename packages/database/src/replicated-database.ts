@@ -254,7 +254,7 @@ export class ReplicatedDatabase {
     const id = this.#newDbId();
     const rename = (db: Database): void => {
       nameDatabase(db, node, id);
-      this.lineage.recordLocation(db); // Records this address and directory, so that a copy elsewhere can be recognised.
+      this.lineage.recordLocation(db); // A copy of the file can then be recognised by its different location.
     };
     // "FULL" is SQLite's `synchronous` mode in which a commit waits for the disk.
     this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
@@ -446,7 +446,7 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Records that another thread has synced the write-ahead log. `writeCount` is the value of `writeCount` when that sync
+   * Records that another thread has synced the write-ahead log. Pass the value that `writeCount` had when that sync
    * began. If nothing has been written since, `makeDurable` can skip its own sync.
    */
   noteFlushed(writeCount: number): void {

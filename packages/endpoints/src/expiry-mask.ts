@@ -19,9 +19,9 @@ export function expiryMask(
   stored: readonly RegistrarState[],
   ticksSinceDiskFailure: number,
 ): number {
-  // Peers ignore all masks while most hosts send one, so that a whole region's machines are never hidden at once. The
-  // crash of one scheduler with leases on most hosts must not cause that. Only a host whose disk has really failed
-  // therefore sets the shared bit.
+  // Only a host whose disk has really failed sets the shared bit. Otherwise, if a scheduler with leases on most hosts
+  // crashed, most hosts would send a mask. Peers would then ignore all masks, as a safeguard against hiding a whole
+  // region's machines at once.
   const hasDiskFailedRecently = ticksSinceDiskFailure <= RECENT_FAILURE_TICKS;
   const setsSchedulersBit = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
   // `encodeLapses` ignores the names of single schedulers. Only the placeholder `SCHEDULERS` sets the shared bit.

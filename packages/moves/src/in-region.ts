@@ -73,10 +73,10 @@ export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): bo
 }
 
 /**
- * Returns the note as readers receive it now, or undefined if it has expired. Two fields expire earlier than the rest:
+ * Returns the note as readers receive it now, or undefined if it has expired. Two fields have their own expiry:
  *
- * - `origin` is the machine's first region, where the machine was created.
- * - `row` is a copy of fra's new row, which iad keeps in its `gone` note.
+ * - `origin` is the machine's first region, where the machine was created. It expires a week after the first move.
+ * - `row` is a copy of fra's new row, which iad keeps in its `gone` note. It expires after ten minutes.
  */
 export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undefined {
   if (isExpired(stored, nowMs)) return undefined;

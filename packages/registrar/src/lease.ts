@@ -14,8 +14,8 @@ import { isRefusal } from "./refusal.js";
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
 /**
- * The agent's limits for a report. Beyond them, failing rows are only tagged, problems are only counted, and texts are
- * truncated.
+ * The agent's limits for a report. Further failing rows are left out of the report, further problems are replaced by a
+ * line that counts them, and longer texts are truncated.
  */
 const FAILING_MAX = 100;
 const PROBLEMS_MAX = 20;
@@ -59,8 +59,8 @@ export class Lease {
   }
 
   /**
-   * Like `renewWith`, but the first call waits until the agent has the lease, and throws if the agent is unavailable.
-   * Rows that never had a lease would stay healthy forever if the registrar died.
+   * Like `renewWith`, but the first call waits until the agent has granted or rejected the lease, and throws if the
+   * agent is unavailable. Rows that never had a lease would stay healthy forever if the registrar died.
    */
   async acquireAndRenewWith(report: LeaseReport): Promise<void> {
     if (!this.#hasRequestedLease) {

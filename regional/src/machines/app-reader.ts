@@ -13,6 +13,7 @@ import { ViewDefinition } from "./view-definition.js";
 
 /** A name that SQLite may store as an integer, such as `42` but not `042`. Up to 18 digits always fit into 64 bits. */
 const INTEGER_NAME = /^(0|[1-9]\d{0,17})$/;
+/** The `definitionVersion` of a schema that defines no apps. */
 const DEFINES_NO_APPS = 0;
 
 export type PlacementClass = "serving" | "standby";
@@ -121,7 +122,10 @@ export class AppReader {
     });
   }
 
-  /** Returns the app with its class, or undefined if it is absent. Throws `not-ready` if no class was ever readable. */
+  /**
+   * Returns the app with its class. An absent app gives undefined, or `standby` if one of its machines has recently
+   * moved. Throws `not-ready` if the view fails on the app's rows, and no earlier class is known.
+   */
   app(app: string): AppPlacement | undefined {
     const currentClass = this.classOf(app);
     // If the app's last machine has just moved to fra, keep reporting the app for a while. Until fra's update reaches

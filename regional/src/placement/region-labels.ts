@@ -10,17 +10,20 @@ import type { PlacedRegion } from "@patina/placement";
 import { withAddedAge, type AppSnapshot } from "@patina/view";
 
 /** Labels a cached region that still gets updates. The region's age is the delay of those updates. */
-export function asStillUpdated(region: PlacedRegion, updateLagMs: number): PlacedRegion {
-  return { ...region, grade: "fresh", source: "kept", ageMs: updateLagMs };
+export function asStillUpdated(region: PlacedRegion, ageOfUpdatesMs: number): PlacedRegion {
+  return { ...region, grade: "fresh", source: "kept", ageMs: ageOfUpdatesMs };
 }
 
 /** Labels the worker's own region if the replica is stale and a router relays the data, which is `fresh` at best. */
-export function asReadThroughRouter(region: PlacedRegion, routerLagMs: number): PlacedRegion {
+export function asReadThroughRouter(region: PlacedRegion, ageOfRelayedDataMs: number): PlacedRegion {
   const grade = region.grade === "live" ? "fresh" : region.grade;
-  return { ...region, ageMs: Math.max(region.ageMs, routerLagMs), source: "kept", grade };
+  return { ...region, ageMs: Math.max(region.ageMs, ageOfRelayedDataMs), source: "kept", grade };
 }
 
-/** Labels a region whose updates have stopped. `snapshot` is the app's cached state, which contains `region`. */
+/**
+ * Labels a region whose updates have stopped. If the region was current until then, it becomes `stale`. Otherwise it
+ * keeps its labels, and only its age grows. `snapshot` is the app's cached state, which contains `region`.
+ */
 export function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number, reason: string): PlacedRegion {
   // In a snapshot, `region.ageMs` is the region's age when the snapshot was built, and 0 means that it was current.
   const wasOutdatedWhenCached = region.ageMs > 0;

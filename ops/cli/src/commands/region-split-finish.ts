@@ -1,7 +1,7 @@
 /**
  * The second run of `patina region split`. Some workers have left the region `from` and joined the region `to`, but the
- * rows of their machines are still in `from`. This run finds those workers, moves their rows, and then revokes and
- * evicts the workers in `from`. If it is interrupted, running it again does the rest.
+ * rows of their machines are still in `from`. This run finds those workers, and moves their rows. In `from`, it
+ * then revokes and evicts each worker whose transfer was announced. After an interruption, a rerun does the rest.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
@@ -78,6 +78,7 @@ async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClien
   };
   for (const node of nodes) await revokeHost(fleetWithoutWorker, from, node, undefined);
   const fleetDir = await openMatchingFleetDir(fleet, flags.dir);
-  fleetDir?.deleteHostCredentials({ cluster: from, name: worker, address: "" }); // Deletes the operator's copy of its old key.
+  // The operator's fleet directory has a copy of the worker's old key.
+  fleetDir?.deleteHostCredentials({ cluster: from, name: worker, address: "" });
   for (const node of nodes) await source.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
 }

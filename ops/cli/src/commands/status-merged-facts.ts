@@ -1,7 +1,8 @@
 /**
  * With a tunnel to `iad-1`, `patina status` may reach only that "entry agent". It then has two accounts of the health
  * of `iad`: what it saw itself (`direct`), and what `iad-1` reports about the whole region (`indirect`). This file
- * merges them so that each problem is reported once. The direct facts take precedence.
+ * merges them so that each problem is reported once. For the region as a whole, the direct facts take precedence. If
+ * both accounts have the same problem of an agent, the indirect one is kept.
  */
 import type { AgentFacts, ClusterFacts } from "@patina/health";
 

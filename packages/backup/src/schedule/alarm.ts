@@ -11,6 +11,7 @@ const SKIPPED_SECONDS_MAX = 60;
 
 /** `expression` has seconds first, and is in UTC. The returned function stops the alarm. */
 export function startAlarm(expression: string, ring: () => void, repeat = everySeconds): () => Promise<void> {
+  // This task is never started, so node-cron itself never calls `ring`.
   const pattern = createTask(expression, ring, { timezone: "UTC" });
   const matches = (second: number): boolean => pattern.match(new Date(second * 1000));
   let lastSecond = Math.floor(systemNow().wallMs / 1000);
@@ -25,7 +26,7 @@ export function startAlarm(expression: string, ring: () => void, repeat = everyS
   };
 }
 
-/** Whether any second after `before`, up to `now`, matches. If the clock was set back, only `now` is tested. */
+/** Whether a second after `before`, up to `now`, may have matched. If the clock was set back, only `now` is tested. */
 function isDue(before: number, now: number, matches: (second: number) => boolean): boolean {
   if (now < before) return matches(now);
   if (now - before > SKIPPED_SECONDS_MAX) return true;

@@ -19,7 +19,7 @@ export class SkippedBase {
     this.#objects = objects;
   }
 
-  /** Returns true if a new delta on top of the checkpoint `tip` would skip `base`. */
+  /** Whether a new delta on top of the checkpoint `tip` would skip `base`. False after `stopChecking` for that base. */
   async isSkipped(base: string, tip: Manifest, level: Level): Promise<boolean> {
     if (tip.level === "base" || this.#settled.get(level) === base) return false;
     // The chain need not be read if `tip` directly follows `base`.
@@ -28,7 +28,7 @@ export class SkippedBase {
     return false;
   }
 
-  /** Stops checking this base for deltas of this level. */
+  /** Called once this level's deltas build on `base`, or if they never can, because `base` is lost or too old. */
   stopChecking(base: string, level: Level): void {
     this.#settled.set(level, base);
   }

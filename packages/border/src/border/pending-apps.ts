@@ -42,13 +42,14 @@ export class PendingApps {
     return [...this.#unreadable];
   }
 
+  /** Adds apps to the queue. */
   touch(apps: Iterable<string>): void {
     for (const app of apps) this.#touched.add(app);
   }
 
   /**
-   * If there is a new definition, marks all apps as changed, and returns true. That includes the apps that are `known`
-   * to the publisher from the old definition, because they may no longer exist.
+   * If there is a new definition, queues all apps, and returns true. That includes the apps that are `known` to the
+   * publisher from the old definition, because they may no longer exist.
    */
   queueAllIfRedefined(...known: readonly Iterable<string>[]): boolean {
     const { definition } = this.#view;

@@ -93,8 +93,8 @@ function recordToAdd(claimant: Claimant, owners: Owners, isForced: boolean): New
   const { authorities } = claimant;
   const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
 
-  // For a claimant that trusts only B, `newlyReplacedCas` returns A, unless A's replacement is already recorded. Only an
-  // agent may declare a CA replaced.
+  // For a claimant that trusts only B, `newlyReplacedCas` returns A, unless A's replacement is already recorded. Only
+  // an agent may declare a CA replaced.
   const isAgent = claimant.issuer !== undefined;
   const replaced = isAgent ? newlyReplacedCas(authorities, owners.records) : [];
 
@@ -111,7 +111,7 @@ function encodeRecord({ authorities, replaced, adopted }: NewOwnerRecord, nowMs:
 
 /**
  * Decides who owns the checkpoints. The claimant proves ownership with a CA that an owner record names, or with writes
- * of its members in the newest checkpoints.
+ * of its members in the newest checkpoints. If there is no owner record, some claimants are accepted without proof.
  */
 async function decideOwnership(
   objects: ObjectStore,

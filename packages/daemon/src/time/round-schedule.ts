@@ -22,6 +22,7 @@ export class RoundSchedule {
     return nowMs - this.#lastRoundMs >= pauseMs;
   }
 
+  /** Doubles the pause. After `resetBackoff`, the pause goes from 0 to `min`. */
   onRoundStarted(): void {
     this.#uncertainPauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#uncertainPauseMs));
   }

@@ -17,7 +17,10 @@ export interface OwnedWrite {
   readonly cut: HandoverStamp | undefined;
 }
 
-/** Whether `loser` was fenced. This agent stamps its writes with the id `ourNode`, and owns rows as `ourWorker`. */
+/**
+ * Whether `loser` was certainly fenced, or is our own write and may have been fenced. This agent stamps its writes with
+ * the id `ourNode`, and owns rows as `ourWorker`.
+ */
 export function wasFenced(winner: OwnedWrite, loser: OwnedWrite, ourNode: NodeId, ourWorker: string): boolean {
   if (wasMissedByNextOwner(winner, loser)) return true;
   // A row records only its latest takeover, so the remaining cases are uncertain. We report them only if we are A, the

@@ -44,9 +44,9 @@ interface PendingOwnership {
   readonly ownerBefore: string | undefined;
   /** Counts the changes of owner. The write with the higher count wins, so a new owner's writes beat the old one's. */
   readonly epoch: number;
-  /** Set if this write has raised `epoch`. */
+  /** Set if this write has raised `epoch`. That settles any conflict between two workers that claimed the row. */
   readonly beginsEpoch?: true;
-  /** Set if this worker is taking the row over from its owner. */
+  /** Set if the write asks to take the row over. An owner that gives its row away raises `epoch` without a claim. */
   readonly isClaim?: true;
   /** Set if Patina itself deletes or rewrites the row on its owner's behalf, which is not a change of owner. */
   readonly asOwner?: true;

@@ -42,6 +42,7 @@ export class TrialRunner {
   run(statements: readonly Statement[]): TrialResult {
     const { triggers, executor } = this.#recorderForCurrentSchema();
     this.#sharedNames = undefined;
+    // The agent sends an empty trial to make this process load the schema in advance.
     if (statements.length === 0) return { statements, rowsAffected: [] };
     try {
       this.#db.exec("BEGIN IMMEDIATE");

@@ -50,7 +50,7 @@ export interface KnownNamesOptions<Prepared> {
 /** The result of `askMainThread` if the main thread's lookup has failed, or if `QUESTIONS_MAX` is reached. */
 export const WAIT_FAILED = null;
 
-/** The result of `askMainThread`. Undefined means that the entry has already been evicted, so the caller must ask again. */
+/** The result of `askMainThread`. Undefined means that the entry was already evicted, so the caller asks again. */
 export type Answered<Prepared> = KnownName<Prepared> | typeof WAIT_FAILED | undefined;
 
 export class KnownNames<Prepared> {
@@ -107,8 +107,8 @@ export class KnownNames<Prepared> {
   }
 
   /**
-   * Asks the main thread about a name. Concurrent queries for the name share one question. The result is fresh even for
-   * the last of these queries: `applyPendingUpdates` ran before that query and found no result, so the result is sent later.
+   * Concurrent queries for a name share one question. Even the last of these queries gets a result that was sent after
+   * the query arrived, because `applyPendingUpdates` would already have delivered any earlier result.
    */
   askMainThread(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
     const waiting = this.#waitersByName.get(question.name);
@@ -155,7 +155,7 @@ export class KnownNames<Prepared> {
     if (before !== undefined) before.isCurrent = isCurrent;
     // An update without a meaning only changes whether the name is current.
     if (meaning === undefined || meaning === before?.meaning) return;
-    // Continue the round robin where it was, even if the name is just moving from its exact key to its lower-case key.
+    // Continue the round robin where it was, even if the name is moving from its case-sensitive to its lower-case key.
     const predecessor = before ?? this.#names.get(caseSensitiveKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);

@@ -4,8 +4,8 @@
  * database. The journal itself is not replicated, because every agent sees every change anyway.
  *
  * Writes accumulate in one transaction until `save`, so that a page touched by many changes is written only once.
- * Commits never wait for the disk. When `needsWalCheckpoint` is true, the caller must have the write-ahead log checkpointed and
- * restarted. That checkpoint makes the syncs that keep a power cut from damaging the file.
+ * Commits never wait for the disk. When `needsWalCheckpoint` is true, the caller must have the write-ahead log
+ * checkpointed and restarted. That checkpoint makes the syncs that keep a power cut from damaging the file.
  */
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
@@ -14,8 +14,8 @@ import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
 
 /**
  * The journal's tables:
- * - `currentMachines` has each machine's current state, and `changes` has its changes.
- * - `runs` has the runs, which are the periods in which the agent was recording. The time between two runs is a gap.
+ * - `present` has each machine's current state, and `changes` has its changes.
+ * - `runs` has the periods in which the agent was recording. The time between two recording periods is a gap.
  * - `complete` has the time at which the history begins.
  * - `level` has a fingerprint of the replica's machine rows at the last save.
  */
@@ -67,10 +67,10 @@ export class HistoryJournal {
   readonly #db: Database;
   readonly #bootId: string;
   readonly #statements = new Map<string, PreparedStatement>();
-  /** The fingerprint that the previous run saved. If the replica still matches it, the journal has missed nothing. */
+  /** The saved fingerprint, as read on opening. If the replica still matches it, the journal has missed nothing. */
   readonly fingerprint: string | undefined;
 
-  /** Opens or creates the file, and starts a run. `boot` is the host's boot id: a reboot voids the fingerprint. */
+  /** Opens or creates the file, and starts recording. `boot` is the host's boot id: a reboot voids the fingerprint. */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
     this.#bootId = boot;
     this.#db = new Database(path);
@@ -95,13 +95,13 @@ export class HistoryJournal {
     this.#db.close();
   }
 
-  /** Starts a new run. Unsaved changes are discarded, and the time since the last save becomes a gap. */
+  /** Unsaved changes are discarded, and the time since the last save becomes a gap. */
   beginRecordingPeriod(nowMs: number): void {
     if (this.#db.inTransaction) this.#sql("ROLLBACK").run();
     this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
   }
 
-  /** Whether the write-ahead log should be restarted. Read this only while there are no unsaved changes. */
+  /** Read this only while there are no unsaved changes. */
   get needsWalCheckpoint(): boolean {
     const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number }[];
     return state !== undefined && state.log >= LOG_PAGES_MAX;
@@ -143,7 +143,7 @@ export class HistoryJournal {
     else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
   }
 
-  /** Commits, and extends the current run to now. Pass a fingerprint only if all the replica's rows are recorded. */
+  /** Commits, and extends the recording period. Pass a fingerprint only if all the replica's rows are recorded. */
   save(nowMs: number, fingerprint: string | undefined): void {
     this.#ensureTransaction();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
@@ -161,10 +161,10 @@ export class HistoryJournal {
     const deletedTimes = this.#sql(sql)
       .pluck()
       .all(nowMs - keepMs, changesMax) as number[];
-    const hasDeletedRuns =
+    const hasDeletedPeriods =
       this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
-    // Move the start of the history past the deleted changes and runs.
-    if (deletedTimes.length > 0 || hasDeletedRuns) {
+    // Move the start of the history past the deleted changes and recording periods.
+    if (deletedTimes.length > 0 || hasDeletedPeriods) {
       const afterLastDeletedMs = Math.max(0, ...deletedTimes) + 1;
       this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(afterLastDeletedMs);
     }
@@ -175,7 +175,7 @@ export class HistoryJournal {
     return this.#sql("SELECT since FROM complete").pluck().get() as number;
   }
 
-  /** Returns the periods in which the agent was not recording: from one run's end to the next run's start. */
+  /** A gap lasts from the end of one recording period to the start of the next. */
   gaps(): { from: number; to: number }[] {
     const sql = `SELECT * FROM (SELECT lag(ended) OVER (ORDER BY rowid) AS "from", began AS "to" FROM runs) WHERE "from" NOT NULL`;
     return this.#sql(sql).all() as { from: number; to: number }[];
@@ -215,7 +215,7 @@ export class HistoryJournal {
     return rows.map(([app, at, from, to]) => ({ app, at, from: parseState(from), to: parseState(to) }));
   }
 
-  /** Returns an app's current machines, with each one's state in `to`. */
+  /** Each machine's state is in `to`. */
   currentMachines(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {
     type Row = [table: string, id: string, value: string];
     const rows = this.#sql("SELECT tbl, id, value FROM present WHERE app = ? LIMIT ?").raw().all(app, limit) as Row[];

@@ -42,10 +42,10 @@ export class ClusterReporter {
   }
 
   /**
-   * A detailed report adds `tiles`, the name and state of every worker, for the dashboard's grid. With `named`, the
-   * tiles are only the first workers whose names contain that text.
+   * A detailed report adds `tiles`, the name and state of every worker, for the dashboard's grid, as well as recent
+   * events and the rate of changes. With `searchText`, the report adds only the tiles whose names match best.
    */
-  report(isDetailed: boolean, named?: string): ClusterReport {
+  report(isDetailed: boolean, searchText?: string): ClusterReport {
     const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
     this.#readiness.pollIfDue(roster.running);
     // The hosts of this cluster on which a router (a server of the global index) runs.
@@ -55,9 +55,9 @@ export class ClusterReporter {
       notices: this.#notices(roster),
       ...(routerHosts && { routerHosts }),
     };
-    if (!isDetailed && named === undefined) return summary;
+    if (!isDetailed && searchText === undefined) return summary;
     const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
-    if (named !== undefined) return { ...summary, tiles: closestMatches(tiles, named) };
+    if (searchText !== undefined) return { ...summary, tiles: closestMatches(tiles, searchText) };
     return { ...summary, tiles, events: this.events(), changes: this.#changedRows.perSecond() };
   }
 

@@ -3,8 +3,8 @@
  * checks ("items"), and takes seconds to add them back. Meanwhile a failing service can look healthy, because its check
  * is missing.
  *
- * An item that a poll lacks is "missing", and keeps its last state during a wait of several polls. If the item has not
- * returned by the end of the wait, it is "lost".
+ * An item that a poll lacks is "missing", and keeps its last state during a wait (grace period) of several polls. If
+ * the item has not returned by the end of the wait, it is "lost".
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
 import { checkItem, itemsOf, provesReload, serviceItem } from "./poll-items.js";
@@ -32,7 +32,7 @@ export class SteadyView {
     return this.#waits.hasAny;
   }
 
-  /** The ids of the lost services. The caller asks Consul whether each still exists, and calls `resetGracePeriod` or `forget`. */
+  /** The caller asks Consul whether each lost service exists, and calls `resetGracePeriod` if so, or else `forget`. */
   get lostServiceIds(): string[] {
     return [...this.#services.keys()].filter((id) => this.#waits.isLost(serviceItem(id)));
   }

@@ -4,8 +4,9 @@
  * - A member is "late" if its writes are overdue here, and "stalled" if they have also stopped arriving.
  * - The replica is "stale" if it is behind as a whole, and "stuck" if it is unable to catch up.
  *
- * If one member of five is late, only that member's rows are in doubt. If three are late, this agent may be on the
- * small side of a network partition, so its replica is stale.
+ * If one member of five is late, and no other member has its writes either, only that member's rows are in doubt. If
+ * another member does have them, this replica is stale. If three members are late, this agent may be on the small side
+ * of a network partition, so its replica is stale too.
  */
 import type { NodeId } from "@patina/base";
 import { isRunningMajority, mayBeCutOff, type MemberContact, type MemberCounts } from "./late-majority.js";
@@ -16,13 +17,13 @@ export interface Freshness {
   readonly staleSinceMs: number | undefined;
   /** The late members, each with the time up to which this replica has all its writes. */
   readonly late: ReadonlyMap<NodeId, number>;
-  /** The late members from which nothing has arrived for a long time. */
+  /** The stalled members that this agent asks directly. A stale replica also lists stalled members that are down. */
   readonly stalled: readonly NodeId[];
   /** Whether this replica is unable to catch up, probably through a fault on its own side. */
   readonly isStuck: boolean;
   /** The other members that report being stuck. */
   readonly stuck: readonly NodeId[];
-  /** Whether any member is late here, or reports that its own replica is stale. */
+  /** Whether any member is late here, or reports a stale replica. The global index may then lack some apps. */
   readonly isUneven: boolean;
 }
 

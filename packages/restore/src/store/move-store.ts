@@ -3,7 +3,8 @@
  * `copyAndCommitMove` copies them, and `switchAgents` then points the agents at the new store.
  *
  * The command can be repeated after an interruption, because two objects show its progress: the arrival record in the
- * new store, and the move marker in the old store. Writing the move marker commits the move.
+ * new store, and the move marker in the old store. Writing the move marker commits the move. The arrival record is
+ * what `recordIncomingMove` writes and `readIncomingMove` reads.
  *
  *   arrival   move marker
  *   none      absent        nothing has happened yet
@@ -67,10 +68,10 @@ export async function copyAndCommitMove(move: MoveStore): Promise<Copied | undef
   // `mayBeFormer` allows opening a store that has a move marker.
   const oldWithKeys = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
   const newWithKeys = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
-  const copy = new StoreCopy(oldWithKeys, newWithKeys); // Each `copyMissing` copies what the new store still lacks.
+  const copy = new StoreCopy(oldWithKeys, newWithKeys);
   if (!isCommitted) {
     say("asking the agents");
-    const running = await requireSwitchableAgents(move, oldWithKeys); // Throws unless every agent can switch.
+    const running = await requireSwitchableAgents(move, oldWithKeys);
     // If another fleet uses the old store, the move marker would stop that fleet's checkpoints.
     await assertOwnsAllClusters(move, oldWithKeys, running);
     await assertDistinctStores(oldStore, newStore); // Two different URLs can lead to one store.
@@ -111,8 +112,9 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
     const outcome = await requestStep(host, "switch", to).catch(asAppError);
     return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
   });
-  const absent = silent.map(({ name, reason, isAlive }) => ({ name, reason, isRunning: isAlive }));
-  return { switched: hostsToSwitch.length - failed.flat().length, left: [...failed.flat(), ...absent] };
+  // `isAlive` means that other members can reach the host, although this command cannot.
+  const unreachable = silent.map(({ name, reason, isAlive }) => ({ name, reason, isRunning: isAlive }));
+  return { switched: hostsToSwitch.length - failed.flat().length, left: [...failed.flat(), ...unreachable] };
 }
 
 /**

@@ -38,7 +38,7 @@ export class Failover<Part> {
   switchTo(peer: Peer<Part>): void {
     const { peers, mirror, pinger } = this.#link;
     const outgoing = peers.primary;
-    // This flag marks a primary that is missing from its region's list of agents. It is kept up to date only for the
+    // `isUnlisted` marks a primary that is missing from its region's list of agents. It is kept up to date only for the
     // primary, so clear any value that is left from the last time that this peer was the primary.
     peer.isUnlisted = false;
     const isSwitchingBack = peer === this.#formerPrimary;
@@ -51,7 +51,7 @@ export class Failover<Part> {
     if (hasAppsLeftToRequest) pinger.pingSoon();
   }
 
-  /** Keeps the outgoing primary as `#formerPrimary` if it has merely stopped responding. Otherwise, disconnects it. */
+  /** Disconnects the outgoing primary if it has a known flaw or is still loading. Otherwise, keeps it connected. */
   #disconnectOrKeep(outgoing: Peer<Part>): void {
     if (outgoing.isBehind) return this.failPeer(outgoing, "it has not caught up");
     // An agent that has caught up can still have flaws, such as a lagging replica, or a region that it cannot reach.

@@ -34,6 +34,7 @@ export function WorldMap({ regions }: { regions: readonly RegionOverview[] }): J
     );
     if (hasRoom && !(isCrowded && pin.tone === "good")) labelled.push(pin);
   }
+  // Near the right edge, the class `east` puts a label to the left of its pin.
   return (
     <div class={isCrowded ? "map crowded" : "map"} aria-hidden="true">
       {pins.reverse().map((pin) => (

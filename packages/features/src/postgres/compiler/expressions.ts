@@ -3,8 +3,9 @@
  * compiler's central switch. It handles literals, parameters, subqueries, COLLATE, subscripts and CASE itself, and
  * delegates the other kinds.
  *
- * The result is a `TypedSql`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL has the type `unknown` until
- * its context gives it a type. `scope` holds the visible names. `compile` is `compileExpression` with a depth limit.
+ * The result is a `TypedSql`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL has the type `unknown`
+ * until its context gives it a type. `scope` holds the visible names. `compile` is `compileExpression` with a depth
+ * limit.
  */
 import { sqlStateError, unsupported } from "../refusals.js";
 import type { Case, Expression, Query } from "../syntax/tree.js";
@@ -131,6 +132,5 @@ function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Type
     const branchSqls = tests.map((test, i) => `WHEN ${test} THEN ${resultSqls[i]}`);
     return `CASE ${subjectSql} ${branchSqls.join(" ")} ELSE ${resultSqls.at(-1)} END`;
   };
-  // `combineInCommonType` first converts all results to their common type.
   return withDefaultType(combineInCommonType(compiledResults, caseSql));
 }

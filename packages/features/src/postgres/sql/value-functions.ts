@@ -15,6 +15,7 @@ import type { SqlType } from "../values/sql-types.js";
 import { arrayOf, cast, fromText, type Value } from "../values/text-forms.js";
 import { sliceBounds, split } from "./text-functions.js";
 
+/** Stands for an unknown number of decimal places. Passing NULL instead would make the whole result NULL. */
 const UNKNOWN_SCALE = -1n;
 
 /** If any argument is NULL, the result is NULL without a call. A `scale` is a number of decimal places. */

@@ -8,7 +8,10 @@ export interface Identity {
   authorize(url: string): Promise<string | undefined>;
   /** The CA certificates, as PEM, that are trusted for HTTPS servers in addition to the public CAs. */
   authorities(): string;
-  /** The cluster whose credential `authorize` chooses for this URL. A server with a certificate of another cluster is refused. */
+  /**
+   * The cluster whose credential `authorize` chooses for this URL. A server with a certificate of another cluster is
+   * refused.
+   */
   clusterOf?(url: string): string | undefined;
 }
 

@@ -40,9 +40,9 @@ export interface TurnLimits extends SliceRoom {
 
 export class ReorderBuffer {
   readonly origin: OriginId;
-  /** The number of the latest slice at the time when this buffer was created. */
+  /** The number of the latest slice at the time when this buffer was created. Its wait for a turn began then. */
   readonly createdInSlice: number;
-  /** The number of the last slice that took something from this buffer. */
+  /** The number of the last slice that took something from this buffer. The longest wait gets the first turn. */
   servedInSlice: number | undefined;
   readonly #changes = new Map<number, Change>();
   /** The keys of `#changes`, as sorted spans of the form `[low, high]`. */
@@ -87,6 +87,7 @@ export class ReorderBuffer {
     if (last > 0) this.#changeVersions = this.#changeVersions.subtract(Ranges.of(last, last));
   }
 
+  /** Whether the version is buffered as a change. Unlike `#isBuffered`, this ignores empty versions. */
   has(version: number): boolean {
     return this.#changes.has(version);
   }

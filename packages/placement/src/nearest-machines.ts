@@ -28,7 +28,10 @@ export function pickNearest(regions: readonly ListedRegion[], nearest: Nearest):
   return pickAcrossRegions(padded, nearest).filter((it) => !demoted.has(it));
 }
 
-/** Picks only from `used`, even if that gives too few, because the client sends traffic to every listed machine. */
+/**
+ * Picks only from `used`, even if that gives too few, because the client sends traffic to every listed machine. Any
+ * demoted machines that `pickNearest` has added to `used` are only placeholders, and never reach the client.
+ */
 function pickAcrossRegions(regions: readonly ListedRegion[], { seed, count }: Nearest): Endpoint[] {
   const nearestFirst = regions.flatMap((it) => it.used.slice(0, count));
   const withSlots = regions.filter(({ seats }) => seats > 0);

@@ -1,7 +1,7 @@
 /**
  * Opens and closes an agent's streams (its connections to other members) as members come and go. In a small cluster,
- * every member has a stream to every other. In a large cluster (`isLargeCluster`), an agent keeps streams to only some
- * members, which relay its changes to the rest. The methods return effects for the caller to carry out.
+ * every member has a stream to every other. In a large cluster, an agent keeps streams to only some members, which
+ * relay its changes to the rest. The methods return effects for the caller to carry out.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
@@ -65,10 +65,10 @@ export class StreamUpkeep {
     return rotatingSync.rotateIfDue(peers.up(), keepsStreamTo, now, slowdown);
   }
 
-  /** Handles a closed stream. `isRefused` means that nothing was listening at the dialled address. */
-  onClosed(stream: StreamId, isRefused?: boolean): Effect[] {
+  /** Handles a closed stream. `foundNoListener` means that the dial got TCP's ECONNREFUSED. */
+  onClosed(stream: StreamId, foundNoListener?: boolean): Effect[] {
     const { streams, duplicatePeers, peers, reachability, replica } = this.#components;
-    const { effects, node } = streams.onClosed(stream, isRefused);
+    const { effects, node } = streams.onClosed(stream, foundNoListener);
     if (node === undefined) return effects;
     duplicatePeers.onClosed(stream, node);
     // The member may still be connected through another stream.

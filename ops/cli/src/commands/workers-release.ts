@@ -35,7 +35,7 @@ async function release(worker: string, lease: string, options: Flags): Promise<v
       hint: "Stop the registrar, and run `patina register --leave` on its host.",
     });
   }
-  const prefersOwnAgent = true;
+  const prefersOwnAgent = true; // Ask the agent on that worker first. The release below goes to the same agent.
   // The API lists all leases as `registrars`, whoever holds them.
   const { region, registrars = {} } = await findWorker(await loadFleet(options), worker, options, prefersOwnAgent);
   if (!Object.hasOwn(registrars, lease)) {

@@ -24,8 +24,8 @@ import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-f
 const ONLY_AGENT_TIMEOUT_MS = 10_000;
 
 /**
- * Discovers the fleet from the agent at `url`. Throws if the agent rejects the request, or if the agent is unreachable
- * and no fleet is remembered for its URL.
+ * Discovers the fleet from the agent at `url`. If the user may not list members, the result has only that agent. Throws
+ * if the agent rejects the request for another reason, or is unreachable while no fleet is remembered for its URL.
  */
 export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");

@@ -2,8 +2,8 @@
  * The API routes with which operators manage credentials. They create, list, extend and revoke API tokens, record the
  * join tokens with which hosts enrol, and revoke certificates and hosts. One more route lists the callers that enforced
  * access would reject. The daemon does the work behind the `…Port` interfaces; the routes format the responses, and
- * record each change in the cluster's event log (`events.recordDone`). `setAuditDetail` adds a detail to this agent's own audit
- * log, and `admittedRequestOf(c)` says who is calling.
+ * record each change in the cluster's event log (`events.recordDone`). The audit log is separate, and local to this
+ * agent.
  */
 import { AppError } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -35,6 +35,7 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
     return { revoked: id, tokens: revokedTokens.map((it) => tokenDocument(it, access.tokens.check(it))) };
   });
   serve(app, API.listCallers, () => {
+    // An "unfit" caller was admitted only because `api.access` is "report" rather than "enforce".
     const callers = access.unfit.list().map(({ lastMs, name, ...rest }) => {
       return { ...rest, name: name ?? null, last: new Date(lastMs).toISOString() };
     });

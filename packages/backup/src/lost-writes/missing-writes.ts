@@ -2,7 +2,7 @@
  * Decides whether writes that a checkpoint has, and this agent lacks, are really lost. Suppose that iad-2 is cut off by
  * a network partition, but still reaches the object store. The status of the writes in its newest checkpoint is:
  *
- * - `awaited` while iad-2 is still a member, because gossip will deliver the writes when the partition heals.
+ * - `awaited` while iad-2 is still a member and takes checkpoints. The writes will arrive when the partition heals.
  * - `growing` if iad-2 was removed from the cluster, but is still running, and took the checkpoint after its removal.
  *   A restore would revert its newest writes, and would soon be needed again.
  * - `lost` if iad-2 has stopped taking checkpoints, or has taken none since its removal. Only a restore can bring the

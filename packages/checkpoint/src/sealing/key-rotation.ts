@@ -20,10 +20,10 @@ export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy:
   throw sealingMismatchError(store, "is having its key records changed by another process", "Run the command again.");
 }
 
-/** Whether the ring's current key opens the store. If not, a rotation was interrupted. */
+/** False if the store has records but the ring's current key opens none, as after an interrupted rotation. */
 export async function isRotated(store: ObjectStore, ring: KeyRing): Promise<boolean> {
   const { newest, intactAtMs } = await keyCopiesIn(store, ring);
-  // A store without any records has nothing to rotate.
+  // A store without records has nothing to rotate. A record counts as intact only if the current key opens it.
   return newest === NO_RECORD || intactAtMs.length > 0;
 }
 

@@ -61,13 +61,13 @@ export function tokenValidity(
 ): (ValidityPeriod & { readonly name: string }) | undefined {
   const token = tokens.find(id);
   if (token === undefined) return undefined;
-  const { endMs, problemIgnoringExpiry: defect } = tokens.check(token);
+  const { endMs, problemIgnoringExpiry } = tokens.check(token);
   const { name, origin, extension } = token;
   // A token without a recorded creation time counts as long-lived.
   const createdMs = origin?.at ?? 0;
   // If an operator's extension has set the current expiry, the period starts when that extension was made.
   const fromMs = extension?.expiresMs === endMs ? extension.at : createdMs;
-  const isValidApartFromExpiry = defect() === undefined;
+  const isValidApartFromExpiry = problemIgnoringExpiry() === undefined;
   return isValidApartFromExpiry ? { name, fromMs, endMs } : undefined;
 }
 

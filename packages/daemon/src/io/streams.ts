@@ -166,7 +166,7 @@ export class Streams {
 
   send(stream: string, bytes: Uint8Array): void {
     const socket = this.#sockets.get(stream);
-    if (socket?.readyState !== WebSocket.OPEN) return; // The stream is closing: `onClosed` follows, and the frame is lost.
+    if (socket?.readyState !== WebSocket.OPEN) return; // The frame is lost, and `onClosed` follows.
     socket.send(bytes, () => this.#events.onFlushed(stream, bytes.length));
   }
 

@@ -21,7 +21,7 @@ export class HandoffWrites {
   }
 
   /**
-   * The rows that the hand-overs change. Throws `row-absent`, `table-unknown`, or `bad-request` for a table without
+   * A `Handoff` is a hand-over or a claim. Throws `row-absent`, `table-unknown`, or `bad-request` for a table without
    * owners or an invalid key.
    */
   *prepareRows(
@@ -84,7 +84,7 @@ export class HandoffWrites {
       state: encodeState(table, values, unknownColumns),
       appBefore: app,
       ownerBefore: rows.ownerOf(current.values),
-      todo: { update },
+      todo: { update }, // The columns that the writer must still update in the table.
       ...(isClaim ? { isClaim } : {}),
     };
   }

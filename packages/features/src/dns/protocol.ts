@@ -39,6 +39,7 @@ export type ToDnsThread =
       /** Responses to questions: each name with its cache key, or with null if it could not be resolved. */
       readonly answers: readonly (readonly [name: Bytes, key: Bytes | null])[];
     }
+  /** Sent every second. If the heartbeats stop, the cache may be outdated, so the DNS thread stops serving it. */
   | { readonly kind: "heartbeat" }
   /** The result of a host name lookup. `addresses` is undefined if the lookup failed. */
   | { readonly kind: "addresses"; readonly id: number; readonly addresses: readonly string[] | undefined };
@@ -47,7 +48,9 @@ export type ToMainThread =
   | { readonly kind: "question"; readonly question: NameQuestion }
   /** Clients are still querying these names, so they should stay cached. */
   | { readonly kind: "in-use"; readonly keys: readonly Bytes[] }
+  /** A heartbeat is overdue. If the whole process was merely paused, the main thread can send one at once. */
   | { readonly kind: "heartbeat-wanted" }
+  /** Resolves the host of a machine that was registered with a name instead of an IP. The reply is `addresses`. */
   | { readonly kind: "lookup"; readonly id: number; readonly host: string; readonly turn: LookupTurn };
 
 /** The data with which the DNS thread is started. */

@@ -5,7 +5,8 @@
  *
  * - Names of small apps are refreshed during a flush, in which the main thread sends its updates to the DNS thread. A
  *   flush follows each change, and happens at least once a second.
- * - Names of large apps are refreshed from a timer, which then requests a flush.
+ * - Names of large apps are refreshed from a timer, which then requests a flush. For a while after the main thread has
+ *   stalled, they are refreshed during flushes too.
  */
 import type { PublishedName } from "./published-names.js";
 import { RefreshQueue } from "./refresh-queue.js";

@@ -77,8 +77,8 @@ export class Signer {
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
     // A host that boots from a cloned disk sends the original's node id and address. Detect that before `checkAddress`,
-    // whose error would be less helpful. The applicant is a clone if its node is running at an IP that is not its own,
-    // and the requested address counts as its own only if it may claim that address.
+    // whose error would be less helpful. For example, a request from 10.0.0.8 comes from a clone if its node is already
+    // running at 10.0.0.7. Requesting the address 10.0.0.7 changes that only if the applicant may claim that address.
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
     await this.#claims.checkNotClonedDisk(node, applicantIps);
     checkAddress(address, ips, from, token.networks);

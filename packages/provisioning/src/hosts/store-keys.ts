@@ -42,10 +42,7 @@ export class StoreKeys {
     writeSecret(this.pathFor(store), textOfKeyRing(ring));
   }
 
-  /**
-   * Makes the key prepared for this store the current one, and keeps the previous key as a former key. Does nothing if
-   * no key was prepared.
-   */
+  /** Archives the old key, unless the prepared key is the same or a rotation. Does nothing if none was prepared. */
   makePreparedKeyCurrent(store: string): void {
     const currentKey = this.readCurrent();
     const preparedKey = this.readPreparedFor(store);

@@ -17,6 +17,7 @@ export function agentServiceOf(cluster: string): string {
 export interface Changes {
   /** The agent's configuration has changed. */
   readonly isNew: boolean;
+  /** `none` if the host runs no registrar, `new` if the registrar's flags have changed, and otherwise `same`. */
   readonly registrar: RegistrarFlags;
 }
 

@@ -142,7 +142,7 @@ export class WholeRuns {
         if (matches.length > matchesMax) return undefined;
         if (keyed.unit === "row") continue;
         // An update rereads a whole group, so the group must be small. The update finds the group by its GROUP BY
-        // values, which fails if those values contain invalid UTF-8 (`mayHaveInvalidUtf8`).
+        // values, which fails if those values contain invalid UTF-8.
         const group = groupOf(match);
         const size = (groupSizes.get(group) ?? 0) + 1;
         if (size > groupRowsMax || mayHaveInvalidUtf8(group)) return undefined;

@@ -13,7 +13,7 @@ const SERVICES_MAX = 1000;
 const SEPARATE_CHECKS_MAX = 1000;
 
 interface Reported {
-  /** A warning for each field of the registration that Patina ignores. */
+  /** Warnings about the registration: fields that Patina ignores, and check ids that it took from other services. */
   readonly unfollowed?: readonly string[];
 }
 
@@ -24,7 +24,10 @@ interface Additions {
   readonly maintenance: readonly (readonly [string, string])[];
 }
 
-/** Each change is written to disk first. If that fails, the method throws, and the change has no effect. */
+/**
+ * Each file is written before its state in memory changes, and a failed write throws. Some methods write both files. If
+ * only the second write fails, the first stays in effect.
+ */
 export class Registrations {
   readonly #servicesFile: StateFile<readonly (Service & Reported)[]>;
   readonly #additionsFile: StateFile<Additions>;

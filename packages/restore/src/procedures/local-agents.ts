@@ -24,7 +24,7 @@ export function assertLocalDataReplaceable(
 ): void {
   for (const { api, node_dir: dir } of agentsOfCluster(fleet, cluster)) {
     if (dir === undefined || !existsSync(dir) || running.has(api)) continue;
-    // The mode `restore` requires an empty directory, whereas `replace` allows existing data to be moved aside.
+    // The mode `restore` allows only the lock file here, whereas `replace` allows existing data to be moved aside.
     if (mode === "restore" && readdirSync(dir).some((name) => name !== "lock")) {
       throw new AppError("data-dir-not-empty", `${dir} holds data`, {
         hint: "Add --replace to move it aside (under another name) and restore in its place.",

@@ -24,7 +24,7 @@ export interface Keyring {
   /** The epoch of the key that is used for encryption. */
   readonly primary: number;
   readonly keys: readonly { readonly epoch: number; readonly key: Uint8Array }[];
-  /** The greatest epoch ever installed, if its key was cancelled. */
+  /** The greatest epoch ever installed. Unlike in the file, it is set here only once that key has been cancelled. */
   readonly last?: number;
 }
 

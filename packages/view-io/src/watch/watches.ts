@@ -93,7 +93,7 @@ export class Watches {
     this.#checkOpen();
     const { entry, watcher } = this.#admit(app, question, caller);
     try {
-      await snapshotWhenLoaded(this.#options.view, app); // Waits for the app's initial state.
+      await snapshotWhenLoaded(this.#options.view, app);
       this.#checkOpen();
       this.#updateWatch(entry);
       watcher.begin(from);

@@ -13,7 +13,7 @@ export class SubscriberFormats {
   #cachedRecords: AppFormat | undefined;
   #cachedRows: AppFormat | undefined;
 
-  /** A subscriber of 0.2.0 sends no `columns` request. */
+  /** A subscriber of 0.2.0 sends no `columns` request. It accepts only whole states, each in one line. */
   get isLegacy(): boolean {
     return this.#columns === undefined;
   }

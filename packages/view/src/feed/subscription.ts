@@ -66,10 +66,7 @@ export class Subscription {
     return newTopic;
   }
 
-  /**
-   * Updates the topic's count of subscribers that asked for the app by name (`followers`). A topic with such
-   * subscribers sends patches even for a fairly small app.
-   */
+  /** If any subscribers have asked for the app by name (`followers`), the topic patches even a fairly small app. */
   adjustTopicNamedCount(by: 1 | -1): void {
     if (this.topic !== undefined) this.topic.followers += by;
   }

@@ -64,8 +64,8 @@ export type WireReply<Part> =
   | { readonly app: string; readonly patch: PartPatch }
   /**
    * A slice of a long reply's text. `piece` is the app's name. Only the last slice has `end`:
-   * - "state": the joined text is the app's current state.
-   * - "base": the app has changed during the transfer, so the joined text serves only as the base for the next patch.
+   * - "state": the joined text is the state to serve. Any changes made during the transfer follow as a patch.
+   * - "base": the text was already outdated when the transfer began, and serves only as the base for the next patch.
    */
   | { readonly piece: string; readonly text: string; readonly end?: "state" | "base" }
   /** No further patch or piece of this app follows. */

@@ -37,7 +37,7 @@ function backupState({ report, failure }: RegionOverview): string | JSX.Element 
   return <small>last known: {ageText(report, ageMs)}</small>;
 }
 
-/** Words the age of the newest checkpoint or test restore. */
+/** Words the age of the newest checkpoint or test restore. `ageMs` is undefined if the report has no backup section. */
 function ageText(report: RegionOverview["report"], ageMs: number | null | undefined): string {
   if (report === null) return "unknown";
   if (ageMs === undefined) return "off";

@@ -72,7 +72,7 @@ function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
     schemaSql: builtInSchema(config.machine_owners),
-    // To spread the load, `urlsInOrderFor` shuffles the routers by a key. The region's name gives all its agents one order.
+    // To spread the load, the routers are shuffled by a key. The region's name gives all its agents the same order.
     globalApis: () => routers.urlsInOrderFor(config.cluster.name),
     isStandalone: () => routers.isStandalone,
   } as const;

@@ -1,6 +1,6 @@
 /**
  * Starts and stops the backup components of a running agent. They take checkpoints and test restores, on request or on
- * a schedule. The components that watch for problems each have a `fault`, which the agent reports to `patina status`.
+ * a schedule. A component that checks for a problem (a "watch") has a `fault`, which is shown by `patina status`.
  */
 import { isUpFor } from "@patina/base";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
@@ -29,8 +29,8 @@ import type { StoreOwnership } from "./store-ownership.js";
 import type { DueCheckpoints } from "./taking/due-checkpoints.js";
 
 /**
- * How often `lostWrites` runs. Members announce a new delta (incremental checkpoint) less often than this, so the watch
- * sees every announcement. The watch skips announced deltas, which saves requests to the store.
+ * How often `lostWrites` runs. To save requests to the store, it skips an incremental checkpoint that a
+ * member has announced through replication. Announcements come less often than this, so it sees them all.
  */
 const COMPARE_EVERY_SECONDS = 5;
 

@@ -1,5 +1,5 @@
 /**
- * Stops a region from withdrawing too many apps from the global index within a sliding time window. If many apps seem
+ * Stops a region from removing too many apps from the global index within a sliding time window. If many apps seem
  * to disappear at once, it is more likely that the publisher's data is wrong than that they have stopped. The apps then
  * stay in the index until an operator confirms that they are gone.
  */
@@ -18,14 +18,13 @@ export class Brake {
   allows(apps: number, advertised: number, nowMs: number): boolean {
     const { withdrawFloor, withdrawFractionMax, brakeWindowMs } = this.#config;
     this.#recent = this.#recent.filter(({ atMs }) => nowMs < atMs + brakeWindowMs);
-    const alreadyRemoved = this.#recent.reduce((sum, withdrawal) => sum + withdrawal.apps, 0);
+    const alreadyRemoved = this.#recent.reduce((sum, removal) => sum + removal.apps, 0);
     const total = alreadyRemoved + apps;
     // By default, fewer than 10 removals a minute are always allowed. Otherwise, at most 20% of the apps may go,
     // counted before the window's removals.
     return total < withdrawFloor || total <= (advertised + alreadyRemoved) * withdrawFractionMax;
   }
 
-  /** Records that `apps` rows were removed. */
   recordRemovals(apps: number, nowMs: number): void {
     const last = this.#recent.at(-1);
     if (last?.atMs === nowMs) this.#recent[this.#recent.length - 1] = { atMs: nowMs, apps: last.apps + apps };
@@ -37,7 +36,7 @@ export class Brake {
     this.#recent = [];
   }
 
-  /** When an earlier removal leaves the window, so that more may be allowed. */
+  /** When the oldest removal leaves the window, so that more may be allowed. */
   get oldestExpiresAtMs(): number {
     return (this.#recent[0]?.atMs ?? Infinity) + this.#config.brakeWindowMs;
   }

@@ -8,6 +8,7 @@ import { everySeconds, monotonicMs, type Stop } from "@patina/system";
 /** The number of log entries in one sweep, which is about two milliseconds of work. */
 export const SWEEP_ENTRIES = 200;
 const SWEEP_EVERY_MS = 50;
+/** A pause lasts this many times as long as the sweep before it. */
 const PAUSE_PER_SWEEP = 25;
 /** Limits the pause. Otherwise a process that was frozen for an hour in the middle of a sweep would pause for a day. */
 const PAUSE_MAX_MS = 5000;

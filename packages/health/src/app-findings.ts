@@ -87,10 +87,11 @@ function remedyText(name: FindingName, cluster: string, apps: Apps): string {
 }
 
 /**
- * Says how down apps affect traffic. Returns undefined if some causes fail open and others do not.
+ * Says how down apps affect traffic. Returns undefined if only some causes are in `FAILING_OPEN`, so that the finding
+ * keeps its default text.
  *
- * The second text does not claim that lookups are empty. An app is counted under one cause only, such as a failing
- * check, and may also have a machine on an unreachable worker, which lookups still return.
+ * If no cause fails open, the text says "no healthy endpoints" rather than "no endpoints". An app is counted under one
+ * cause only, such as a failing check, and lookups may still return another of its machines on an unreachable worker.
  */
 function impactOfDown({ causes }: Apps): string | undefined {
   const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));

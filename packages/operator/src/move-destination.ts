@@ -37,7 +37,6 @@ export function findDestination(
     const names = candidates.map(({ name }) => name).join(" and ");
     throw new AppError("bad-request", `${names} have a worker ${to}`, { hint: "Add --region." });
   }
-  // `connectToWorkerIfUp` points the region's client at that worker's agent, and returns undefined if the worker is down.
   const target = candidates[0] && connectToWorkerIfUp(candidates[0], to);
   if (target !== undefined) return target;
   if (candidates.length > 0)

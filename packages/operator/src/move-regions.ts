@@ -39,7 +39,8 @@ export type MoveState = Answer<typeof API.getMove>;
 type Step = Arguments<typeof API.stepMove>["body"];
 
 /**
- * A move takes four steps. The rest allows for competing moves, and for finishing earlier moves that were interrupted.
+ * An undisturbed move takes four steps. The limit leaves room for competing moves, and for finishing earlier moves that
+ * were interrupted.
  */
 export const STEPS_MAX = 30;
 const PAUSE_MS = 100;
@@ -164,7 +165,7 @@ export async function sendStep(region: RegionConnection, body: Step): Promise<vo
   await callRegion(region, async (client) => client.call(API.stepMove, { body }));
 }
 
-/** Describes a step's effect on the machine, for progress messages. A `stay` step changes only a note, and has none. */
+/** A `stay` step has no message, because it changes only a note. */
 export function progressMessageOf({ kind, region }: MoveStep): string | undefined {
   const effects = { leave: "it prepares to leave", arrive: "it runs in", depart: "its old row is gone from" };
   return kind === "stay" ? undefined : `${effects[kind]} ${region}`;

@@ -87,6 +87,7 @@ export class FrameRouter {
     const { duplicateSelf } = this.#agent;
     if (frame.kind === "start") return duplicateSelf.onStart(stream, frame, now);
     if (frame.kind !== "outlived") return [];
+    // Watch the later process, so that this one can take the id back if that process exits.
     duplicateSelf.onLaterProcessReported(frame, now);
     return this.#onLaterProcessReported(stream, frame, now);
   }
@@ -104,7 +105,7 @@ export class FrameRouter {
       return [];
     }
 
-    // The remaining frames also tell the failure detector that their sender is alive.
+    // The remaining frames tell the failure detector that the member is alive, unless an older process has sent them.
     const signOfLife = duplicatePeers.isSignOfLife(stream, member) ? peers.reportSignOfLife(from, now) : [];
 
     // `mark-want` measures lag by asking "What is your latest transaction?", and `mark` is the answer. A `lapses`

@@ -34,7 +34,7 @@ export class PeerSelection {
   /** Members that are alive, but lagging or flapping. */
   readonly #unfit = new Set<NodeId>();
   readonly #database: Pick<DatabasePort, "isComplete">;
-  /** For each member, when `heard` last reported one of its frames to the failure detector. */
+  /** For each member, when `reportSignOfLife` last reported one of its frames to the failure detector. */
   readonly #heardMs = new Map<NodeId, number>();
   /** Members that have sent no frame since their last stream closed. */
   readonly #disconnected = new Set<NodeId>();
@@ -112,8 +112,8 @@ export class PeerSelection {
   // Choosing peers.
 
   /**
-   * Returns the members that may hold writes which this node's disk has lost: all that are up or are listed in the
-   * member table (`enlisted`). In a large cluster, the members that this agent keeps a stream to are enough.
+   * Returns the members that may hold writes which this node's disk has lost: in a small cluster, all that are up or
+   * recorded in the database (`enlisted`). In a large cluster, those that this agent keeps a stream to are enough.
    */
   confirmingMembers(enlisted: readonly NodeId[]): NodeId[] {
     if (this.#delivery.isLargeCluster)
@@ -138,7 +138,7 @@ export class PeerSelection {
     this.#disconnected.add(node);
   }
 
-  /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
+  /** A member counts as disconnected only if it is alive, and this agent is meant to keep a stream to it. */
   isSuspectOrDisconnected(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
     if (state === "suspect") return true;

@@ -54,7 +54,6 @@ export class RouterMetrics {
     );
   }
 
-  /** Adds the gauge that counts regions by the age of their last heartbeat. */
   addRegionsGauge(count: () => Readonly<Record<"fresh" | "stale" | "expired", number>>): void {
     const help = "Regions that publish, by grade of the last heartbeat: fresh, stale or expired.";
     const registers = [this.#registry];

@@ -1,7 +1,8 @@
 /**
- * Waits until a drain has taken effect everywhere, so that a host can be shut down without losing requests. It polls
- * the region's other agents until they have the drain's record, and the routers until their endpoint lists no longer
- * contain the drained machines. The drain routes call it when a request has `wait_ms`.
+ * Waits for a drain to take effect, so that a host can be shut down without losing requests. It polls the region's
+ * other agents until they have the drain's record, and the routers until their endpoint lists no longer contain the
+ * drained machines. Agents that cannot be asked, or are not done by the deadline, are reported in the result. The drain
+ * routes call it when a request has `wait_ms`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api";

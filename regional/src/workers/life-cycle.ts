@@ -1,7 +1,6 @@
 /**
  * Carries out an operator's commands on workers: drain, resume, remove and adopt. Each command is recorded as an
- * "order", a replicated row of administrative state in `_patina_orders`, which any agent of the region can write. To
- * "lift" an order is to clear it.
+ * "order", a replicated row of administrative state in `_patina_orders`, which any agent of the region can write.
  *
  * A worker is a name, which can outlive its host. If the server `w1` is replaced, the worker `w1` has a former and a
  * current host, each with its own node ids. The operator can then remove the former host's machine rows, or have the
@@ -81,7 +80,7 @@ export class LifeCycle {
   }
 
   async clearAdminState(worker: string, kinds: readonly OrderKind[]): Promise<void> {
-    await writeRows(this.#daemon, this.#writesToLift(worker, kinds));
+    await writeRows(this.#daemon, this.#cancellations(worker, kinds));
   }
 
   /**
@@ -98,8 +97,8 @@ export class LifeCycle {
    */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#availability.requestedExclusionOf(worker) === "removed";
-    // Lifting writes a row even if the order does not exist. A drain and a shutdown are always lifted, but the other
-    // orders are lifted only if they exist.
+    // Cancelling writes a row even if the order does not exist. A drain and a shutdown are always cancelled, but the
+    // other orders only if they exist.
     const kinds: OrderKind[] = ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")];
     // The order `clearing/NODE` asks a removed host to delete its rows.
     if (isRemoved) kinds.push("removal", ...this.#activeOrdersByPrefix(worker, "clearing/"));
@@ -110,7 +109,8 @@ export class LifeCycle {
 
   /**
    * Asks the worker's current host to adopt the former hosts' rows. Only the current host may write those rows, so this
-   * method just records an order. The current host carries the order out in its own `tick`.
+   * method just records an order, which the current host carries out in its own `tick`. If the worker has no former
+   * host, nothing is recorded.
    *
    * Returns the adopting node if the adoption can begin now, so that the caller can wait for it. Otherwise returns
    * undefined. Throws `bad-request` while several hosts are running with the name.
@@ -151,7 +151,7 @@ export class LifeCycle {
       rows: database.workerRows.of(worker),
       atMs: this.#daemon.now().wallMs,
       extraWrites: [
-        ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")]),
+        ...this.#cancellations(worker, ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")]),
         // These writes delete the leases of the worker's `patina register` processes.
         ...database.registrars.of(worker).map(({ source }) => database.registrars.buildDeletion(worker, source)),
       ],
@@ -212,7 +212,7 @@ export class LifeCycle {
     );
   }
 
-  #writesToLift(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
+  #cancellations(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
     return kinds.map((kind) => this.#daemon.database.orders.buildCancellation(worker, kind, this.#daemon.now().wallMs));
   }
 }

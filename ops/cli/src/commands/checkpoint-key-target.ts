@@ -31,8 +31,8 @@ export async function rotationTarget(
 }
 
 /**
- * Finds the fleet that uses the key file. The result is certain if the file is in that fleet's directory. Otherwise the
- * user's selected fleet is a guess. A failure to load that one is ignored, because adding a key works without a fleet.
+ * The result is certain if the key file is in a fleet's directory. Otherwise the user's selected fleet is returned as a
+ * guess. A failure to load that fleet is ignored, because adding a key works without a fleet.
  */
 export async function findFleetUsingKeyFile(keyFile: string, options: CommonOptions): Promise<KeyOwner | undefined> {
   const owner = await fleetBesideKeyFile(keyFile);

@@ -1,11 +1,12 @@
 /**
- * Implements `patina region retire`, which removes a stopped region from the fleet. The operator runs it twice:
+ * Implements `patina region retire`, which removes a stopped region from the fleet. It normally takes two runs:
  *
  * 1. `distrustRegion` takes the region out of the fleet directory, the operator's local record of hosts and keys. It
  *    writes new join bundles (configuration and keys) for the routers, which make them stop trusting the region's CA.
  * 2. Once the routers have installed those, `removeApps` removes the region's apps from the global index.
  *
- * `retire` works out which run is due. The hidden `region forget` is the old name of the first run.
+ * `retire` works out which run is due. It skips the first if there is no fleet directory, or if the routers already
+ * distrust the region. The hidden `region forget` is the old name of the first run.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -55,7 +56,7 @@ export function addRegionForget(parent: Command, name: string): void {
 async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
   const fleet = await loadFleet(flags);
   const dir = await openMatchingFleetDir(fleet, flags.dir);
-  // Join bundles can only be written from a fleet directory, so an operator without one goes straight to step 2.
+  // Join bundles can only be written from a fleet directory, so an operator without one skips the first run.
   if (dir === undefined) return removeApps(fleet, region, flags, { hasNewBundles: false });
   const isSecondRun = !dir.read().regions.includes(region);
   if (isSecondRun) return removeApps(fleet, region, flags, { hasNewBundles: true });

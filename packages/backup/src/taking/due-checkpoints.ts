@@ -4,6 +4,8 @@
  *
  * There is no leader. For each period, such as one hour for `d2`, all members compute the same ranking. If that is
  * iad-2, iad-1, then iad-2 acts at once, while iad-1 waits for one turn and acts only if the checkpoint is still due.
+ * Nobody waits if a base is _urgent_, which means that no delta can be built on the newest base.
+ *
  * For every level but `d0`, a member also writes a claim (an expiring lock) to the object store, so that only one acts.
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -36,7 +38,7 @@ const TURNS_MAX = 3;
  * does no harm.
  */
 const CLAIM_TTL_MS = 2 * 60_000;
-/** A claim expires sooner while deltas have no usable base, because no new data is backed up until there is one. */
+/** The claim for an urgent base expires sooner, because no new data is backed up until that base exists. */
 const URGENT_CLAIM_TTL_MS = 30_000;
 
 const NEVER_TRIED = -1;
@@ -46,7 +48,7 @@ export class DueCheckpoints {
   readonly #config: ScheduleConfig;
   readonly #schedule: DueLevels;
   readonly #closing = new AbortController();
-  /** The `d0` period of the last attempt of each kind. A member tries only once per period, whatever the outcome. */
+  /** The `d0` period of the last attempt. It limits attempts at each kind, even at a base, to one per ten seconds. */
   readonly #lastAttemptPeriod = { delta: NEVER_TRIED, base: NEVER_TRIED };
 
   constructor(options: DueCheckpointsOptions) {
@@ -65,7 +67,7 @@ export class DueCheckpoints {
     if (due === undefined) return;
     if (!(await this.#beginAttempt("delta"))) return;
     if (!(await this.#waitForTurn(due))) return;
-    // A member that was ahead in the order may have taken the checkpoint during the wait.
+    // A member that was ahead in the ranking may have taken the checkpoint during the wait.
     if (!isSame(due, await this.#schedule.dueDelta()) || this.#closing.signal.aborted) return;
     // A `d0` is cheaper than a claim, so it needs none. If another member has claimed a longer delta, take a `d0`
     // instead, so that the backup continues even if that member dies.
@@ -89,7 +91,6 @@ export class DueCheckpoints {
     // If this member is already taking a base at an operator's request, that base will do.
     if (due === undefined || taking.isTakingBase) return;
     if (!(await this.#beginAttempt("base"))) return;
-    // A base is urgent if no delta can be built on the newest one. Members then do not wait for their turns.
     const isUrgent = this.#schedule.isBaseUrgent;
     if (!isUrgent && !(await this.#waitForTurn(due))) return;
     if (!isSame(due, await this.#schedule.dueBase()) || this.#closing.signal.aborted) return;

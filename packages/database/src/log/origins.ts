@@ -94,7 +94,7 @@ export class Origins {
     return high;
   }
 
-  /** Returns the origin's local index, and assigns one on first use. Call it inside a transaction. */
+  /** Call it inside a transaction, because a new origin is inserted at once. */
   getOrAssignIndex(origin: OriginId, db: Database): number {
     return this.#getOrAdd(origin, db).index;
   }
@@ -118,7 +118,7 @@ export class Origins {
     return must(this.#byIndex.get(index), `an origin numbered ${index}`).origin;
   }
 
-  /** Marks versions as held. The next `flush` of the same transaction writes it to disk. */
+  /** The caller must `flush` in the same transaction. */
   markHeld(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
     const state = this.#getOrAdd(origin, db);
     state.holding = withVersions(state.holding, versions);
@@ -137,7 +137,8 @@ export class Origins {
 
   /**
    * Returns the running hash of the origin's transactions, with the last version that it covers. It reveals when two
-   * databases write under one id. Undefined if the hash is not known.
+   * databases write under one id. An origin that has not been seen yet has the starting value, `FIRST_LINK`. Returns
+   * undefined if the origin is known, but its hash is not.
    */
   latestHashLink(origin: OriginId): Link | undefined {
     const state = this.#byOrigin.get(origin);

@@ -7,6 +7,8 @@
  *
  * When iad-1 reconnects, its write replaces ours, although m1 now runs here. If that has happened, the caller restores
  * our row from a saved copy. An `hlc` is the timestamp of a write.
+ *
+ * A host is removed either by an operator or automatically. The two leave different records, which are checked in turn.
  */
 import { originNode } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -57,8 +59,8 @@ export function isLateWriteOfRemovedHost(
   });
   if (removalByOperator !== undefined) return true;
 
-  // The writer may instead have been removed automatically, which is cancelled when it returns. If it is an older host
-  // with our worker's name, it then rightly regains its machines together with the name.
+  // That leaves an automatic removal, which is cancelled when the writer returns. If both the writer and this host are
+  // named iad-1, the writer then regains the name with its machines, so its write stands.
   if (writerName === owners.self.worker) return false;
   const isDeleted = tableRows.tombstone(saved.key) !== undefined;
   if (isDeleted) return false; // After an automatic removal, only an overwrite counts as a late write.

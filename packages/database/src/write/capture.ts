@@ -44,8 +44,8 @@ export class Capture {
   }
 
   /**
-   * Ensures that a table has its triggers. Call it before each statement. Triggers are created on demand, because
-   * creating them for a thousand tables would take seconds at every start and schema change.
+   * Call it before each statement. Triggers are created on demand, because creating them for a thousand tables would
+   * take seconds at every start and schema change.
    */
   ensureTriggers(table: Table): void {
     if (this.#confirmedTables.has(table)) return;
@@ -63,7 +63,7 @@ export class Capture {
     this.#unconfirmedTables.clear();
   }
 
-  /** Recreates the triggers that a rollback has removed, so that later transactions can reuse them. */
+  /** Call it after a rollback, so that later transactions need not create the triggers again. */
   recreateRolledBackTriggers(): void {
     for (const table of this.#unconfirmedTables) this.ensureTriggers(table);
     this.confirmTriggers();

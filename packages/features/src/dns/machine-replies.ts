@@ -38,8 +38,8 @@ export class MachineReplies {
     if (typeIndex < 0) return zone.negativeReply(query, CODE.NOERROR);
 
     // A machine that was registered with a host name has no address until that name has been looked up.
-    const { pendingHostLookups: hostLookups } = records;
-    if (hostLookups !== undefined) return (retry) => void hostLookups.then(() => retry());
+    const { pendingHostLookups } = records;
+    if (pendingHostLookups !== undefined) return (retry) => void pendingHostLookups.then(() => retry());
     records.refreshHostAddresses(this.#nowMs); // Picks up new lookup results.
 
     const turn = nextTurn(rotationCounters, typeIndex, transport, this.#answers);

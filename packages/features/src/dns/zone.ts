@@ -100,7 +100,7 @@ export class Zone {
   }
 }
 
-/** Decodes the address from an `ip-<hex>` label. Returns undefined for any other label. */
+/** Returns undefined unless the label has the form `ip-<hex>`. */
 export function decodeIpLabel(label: string): Bytes | undefined {
   const hex = /^ip-([0-9a-f]{8}|[0-9a-f]{32})$/i.exec(label)?.[1];
   return hex === undefined ? undefined : Buffer.from(hex, "hex").toString("latin1");

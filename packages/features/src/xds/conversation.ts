@@ -4,8 +4,8 @@
  * all wanted names of one type. A gRPC client that calls `web` asks for the listener `web`, then for the cluster `web`,
  * and then for its assignment, which is the endpoint list. Only assignments ever change.
  *
- * `serve-stream.ts` passes requests to `handleRequest`, and fetches responses from `takeNextResponse`. Responses are never queued, so a slow
- * client simply gets the latest lists when it reads again.
+ * `serve-stream.ts` passes requests to `handleRequest`, and fetches responses from `takeNextResponse`. Responses are
+ * never queued, so a slow client simply gets the latest lists when it reads again.
  */
 import { AppError } from "@patina/base";
 import { ClientSubscriptions, type SubscriptionOptions, TEXT_CHARS_MAX } from "./client-subscriptions.js";

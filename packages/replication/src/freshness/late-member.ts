@@ -7,7 +7,7 @@
  */
 import type { Watermark } from "./watermark.js";
 
-/** A member is late once its proof is this many rounds overdue, so at 12 s if it was asked at 10 s. */
+/** A member is late once its proof is this many rounds overdue: 1.5 s, if a round lasts one second. */
 export const LATE_AFTER_ROUNDS = 1.5;
 
 export interface Circumstances {
@@ -20,12 +20,15 @@ export interface Circumstances {
 }
 
 export function isLate(watermark: Watermark, { nowMs, roundLengthMs, refusesWrites }: Circumstances): boolean {
-  // A replica that cannot write assumes nothing: every member is late until it has given a proof.
+  // Before its first proof, a member is normally assumed to be on time. A replica that cannot write does not assume so.
   if (refusesWrites && watermark.currentAtMs === undefined) return true;
   return watermark.overdueMs(nowMs, roundLengthMs) >= LATE_AFTER_ROUNDS * roundLengthMs;
 }
 
-/** Whether a third member has offered the missing transaction, and there has been time to fetch it from there. */
+/**
+ * Whether a third member has offered the missing transaction, and there has been time to fetch it from there. If so,
+ * the fault lies with this replica rather than with the late member.
+ */
 export function couldHaveFetchedElsewhere({ offeredSinceMs }: Watermark, circumstances: Circumstances): boolean {
   const { nowMs, roundLengthMs, isReplicaStale } = circumstances;
   if (offeredSinceMs === undefined) return false;

@@ -37,10 +37,7 @@ const salvagedRow = z.object({
   at: z.string().refine((text) => Date.parse(text) >= 0),
 });
 
-/**
- * Lists the agents' files. `silent` has a message for each unreachable agent. Throws if an agent rejects the
- * credential.
- */
+/** In the result, `silent` has a message for each unreachable agent. Throws if an agent rejects the credential. */
 export async function listAgentSalvageFiles(
   agents: readonly FleetAgent[],
 ): Promise<{ files: HeldFile[]; silent: string[] }> {

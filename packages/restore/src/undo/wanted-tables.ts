@@ -32,8 +32,8 @@ export async function* wantedTables(
 ): AsyncGenerator<WantedTable> {
   const { db } = past;
   const { actions, mayHandOver, say } = undo;
-  const { tables, notes } = selectTables({ past: past.schema, present: cluster.schema }, undo);
-  for (const note of notes) say(`left out: ${note}`);
+  const { tables, notes: omissions } = selectTables({ past: past.schema, present: cluster.schema }, undo);
+  for (const omission of omissions) say(`left out: ${omission}`);
   const includesMachines = tables.some(({ table }) => table.appColumn !== undefined);
   if (includesMachines) await checkMovesKnown(cluster, past, undo);
   for (const selected of tables) {
@@ -48,12 +48,14 @@ export async function* wantedTables(
 }
 
 /**
- * Rejects a checkpoint that is older than the region's notes about moves between regions. Without its note, a machine
- * that has moved away looks deleted, and one that has arrived looks newly created.
+ * Checks that the region still has the notes of all moves since the checkpoint. If it may not, a real undo throws, and
+ * a dry run only warns. Without its note, a machine that has moved away looks deleted, and one that has arrived looks
+ * newly created.
  */
 async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past, undo: UndoOptions): Promise<void> {
   // A forgotten move can only cause a wrong insert or delete, so an undo that merely updates rows is safe.
   if (undo.ignoresOldMoves || undo.actions.every((action) => action === "update")) return;
+  // It takes a later move to delete an expired note, so count back from the last move rather than from now.
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
   if (knownSinceMs <= manifest.takenAtMs) return;
   const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;

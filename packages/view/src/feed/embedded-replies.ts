@@ -5,7 +5,7 @@
  * - Sent ahead: the app is already subscribed, so any queued update goes out just before the response.
  * - Embedded: the app is not subscribed, so the response contains its state.
  * - Owed: the state is too large, not ready, or still being sent in pieces. The response only names the app, and the
- *   subscriber has to get the state through a subscription.
+ *   subscriber has to get the state through a subscription. A subscriber of release 0.2.0 gets a failure instead.
  */
 import { messageOf } from "@patina/base";
 import { machineCount } from "../wire/parts.js";
@@ -15,10 +15,10 @@ import { inFormat } from "./topic-messages.js";
 
 /**
  * A response is one line of JSON, and blocks all other updates while it is being sent, so its size is limited.
- * `machines` and `appChars` apply to each app, and `chars` to all apps together.
+ * `machines` and `appChars` apply to each app. Once all apps together have reached `chars`, no more are embedded.
  */
 const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
-/** The limits for a subscriber of 0.2.0. They are higher, because that release gets an error instead of `owed`. */
+/** The limits for a subscriber of 0.2.0. They are higher, because that release gets a failure instead of `owed`. */
 const LEGACY_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
 
 /** Sends queued updates ahead. Returns the JSON of the embedded apps (`replies`), and the names of the owed apps. */

@@ -3,8 +3,9 @@
  * and a subscriber may use both at once:
  *
  * - By name, as when a client has looked up `shop`. This "named" subscription lasts until the subscriber drops it.
- * - To all apps, which is called "listing". Each app then gets an "unnamed" subscription when it has to be sent. To
- *   save memory, a small app's subscription is removed again after the delivery.
+ * - To all apps, which makes the subscriber one of the `listers`. Each app then gets an "unnamed" subscription when it
+ *   has to be sent. To save memory, a small app's subscription is removed again after the delivery, unless the app's
+ *   next update will be sent as a patch.
  */
 import { asAppError } from "@patina/base";
 import type { PacedOutput } from "./paced-output.js";
@@ -38,7 +39,6 @@ export class Subscriptions {
     this.#subscriber = { options: context.options, topics: context.topics, outbox, output, transfers };
   }
 
-  /** Whether the subscriber subscribes to all apps. */
   get wantsAllApps(): boolean {
     return this.#context.topics.listers.has(this.#subscriber.outbox);
   }
@@ -70,7 +70,7 @@ export class Subscriptions {
     if (isNewlyNamed) this.#adjustNamedCounts(subscription, 1);
     subscription.kind = kind;
     subscription.mustSend = true; // The subscriber expects a reply, even if the app has not changed.
-    this.#subscriber.outbox.queueInitialState(app); // Queues the app's initial state for sending.
+    this.#subscriber.outbox.queueInitialState(app);
   }
 
   /** Ends the subscription by name. */
@@ -79,19 +79,18 @@ export class Subscriptions {
     if (subscription?.isNamed !== true) return;
     this.#adjustNamedCounts(subscription, -1);
     subscription.kind = "unnamed";
-    // A listing subscriber still gets this app. If it holds a copy, keep the subscription, so that patches continue.
+    // A subscriber to all apps still gets this app. If it holds a copy, keep the subscription so that patches continue.
     if (this.wantsAllApps && subscription.hasCopyAtSubscriber) return;
     this.#remove(app, subscription);
   }
 
-  /** Starts or ends the subscription to all apps. */
-  setWantsAllApps(isListing: boolean): void {
+  setWantsAllApps(wantsAllApps: boolean): void {
     const { listers } = this.#context.topics;
-    if (isListing === this.wantsAllApps) return;
-    if (isListing) listers.add(this.#subscriber.outbox);
+    if (wantsAllApps === this.wantsAllApps) return;
+    if (wantsAllApps) listers.add(this.#subscriber.outbox);
     else listers.delete(this.#subscriber.outbox);
     for (const [app, subscription] of this.#byApp) {
-      // A `records` subscription gets whole rows while the subscriber is listing. Its format has therefore just
+      // A `records` subscription gets whole rows while the subscriber wants all apps. Its format has therefore just
       // changed, and the app must be sent again.
       if (subscription.kind === "records") this.#subscriber.outbox.queueInitialState(app);
       if (!subscription.isNamed) this.#remove(app, subscription);
@@ -119,7 +118,7 @@ export class Subscriptions {
     }
   }
 
-  /** Records that the subscriber has this version. Removes the subscription of a small, unnamed app. */
+  /** Records that the subscriber has this version. Removes an unnamed subscription that is no longer needed. */
   noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
     subscription.deliveredVersion = version;
     subscription.mustSend = false;

@@ -41,12 +41,12 @@ export class RegionLinks {
   readonly #linked = new Map<string, Linked>();
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
-  /** The list `reliability` from the last `reconcile`, joined into a string for comparison. */
+  /** What the last `reconcile` knew about possible gaps in the index, as one string so that any change shows. */
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
   /**
    * The regions that are running, but whose updates are not reaching the index. For example, fra may publish to a
-   * router that this router cannot reach. Lookups then ask fra even about apps that the index does not list there.
+   * router that this router cannot reach. Lookups may then ask fra even about apps that the index does not list there.
    * - `overdue` has the regions that have missed a heartbeat. Lookups ask them at once.
    * - `all` adds the regions that are only suspected so far. Lookups ask those if they find no healthy machine.
    */
@@ -87,7 +87,7 @@ export class RegionLinks {
     return new Map([...this.#linked].map(([region, { link }]) => [region, link]));
   }
 
-  /** Returns the link to a region in the index, and creates it if necessary. */
+  /** For a region that the caller knows to be in the index. */
   getOrOpen(region: string): RegionLink {
     return (this.#linked.get(region) ?? this.#openLink(region)).link;
   }
@@ -99,7 +99,7 @@ export class RegionLinks {
     );
   }
 
-  /** Adds a listener for apps that may have changed. It gets undefined when the index's reliability changes. */
+  /** Adds a listener for apps that may have changed. It gets undefined when gaps in the index may have changed. */
   onChanged(listener: (app: string | undefined) => void): void {
     this.#appListeners.add(listener);
   }
@@ -116,26 +116,26 @@ export class RegionLinks {
     this.#cancelCheck?.();
     this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
     this.unheard = this.#unheardRegions.check(currentIndex(), clock.now());
-    const view = this.index;
+    const index = this.index;
     const now = clock.now();
     // `expected` has all regions that may publish to the index, even those that have never sent a heartbeat.
-    const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
+    const regions = new Set([...index.regions.keys(), ...(index.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#closeLink(region, link);
 
     // If the index may lack some of fra's apps, lookups also ask fra, unless an operator has switched that off.
     // `reliability` collects every input of that decision. If any input has changed, cached lookups may be outdated.
-    const reliability = [view.complete, switchedOff().features.join(), JSON.stringify(this.unheard)];
+    const reliability = [index.complete, switchedOff().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
-      const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);
+      const { grade: heartbeatGrade } = gradeOf(index.regions.get(region), now, this.#options.config);
       const linked = this.#linked.get(region) ?? this.#openLink(region);
-      linked.heartbeatWatch.check(view.regions.get(region), heartbeatGrade);
-      const hasAllApps = heartbeatGrade === "fresh" && seemsFullyIndexed(view, region, linked.link);
-      reliability.push(region, view.regions.has(region), hasAllApps);
+      linked.heartbeatWatch.check(index.regions.get(region), heartbeatGrade);
+      const hasAllApps = heartbeatGrade === "fresh" && seemsFullyIndexed(index, region, linked.link);
+      reliability.push(region, index.regions.has(region), hasAllApps);
     }
     this.#notifyIfReliabilityChanged(reliability.join());
 
     // Each app's regions are ordered by distance, so any change of the locations affects all apps.
-    const haveLocationsChanged = this.#locations.update(view.regions);
+    const haveLocationsChanged = this.#locations.update(index.regions);
     if (haveLocationsChanged) for (const { link } of this.#linked.values()) this.#invalidateApps(link);
   }
 
@@ -179,6 +179,6 @@ export class RegionLinks {
 }
 
 /** Whether the index has as many apps as the region's heartbeat counts, and the region is not silent or lagging. */
-function seemsFullyIndexed(view: RouterView, region: string, link: RegionLink): boolean {
-  return !isMapMissingAppsOf(view, region) && !link.isIndexUnreliable;
+function seemsFullyIndexed(index: RouterView, region: string, link: RegionLink): boolean {
+  return !isMapMissingAppsOf(index, region) && !link.isIndexUnreliable;
 }

@@ -14,7 +14,7 @@ import type { AppReply, RegionPart } from "../wire/messages.js";
 const ROUTER_GENERATION = 0;
 const NOT_CURRENT = "the router reaches no agent of the region that is current";
 
-/** Undefined while the app's rows are on their way. */
+/** Returns the app's state or a failure, or undefined while the router is still waiting for the app's whole rows. */
 export function relayedReply(
   link: RegionLink | undefined,
   app: string,
@@ -43,15 +43,15 @@ export function relayedStatus(link: RegionLink | undefined, nowMs: number): Retu
   // The lag is infinite until the link has confirmed that its cached apps are current.
   if (!Number.isFinite(routerBehindAgentMs)) return statusWithoutData();
   const agentBehindRegionMs = link.staleness.msAt(nowMs);
-  // Slow apps are listed with their own lags, so that they do not increase `lag_ms` for all others.
-  const slowAppLags = link.mirror
+  // An app whose update is late is listed with its own lag, so that it does not increase `lag_ms` for all other apps.
+  const lateAppLags = link.mirror
     .lateApps()
     .filter(([, currentAtMs]) => Number.isFinite(currentAtMs))
     .map(([app, currentAtMs]) => [app, nowMs - currentAtMs] as const);
   return {
     generation: ROUTER_GENERATION,
     lag_ms: routerBehindAgentMs,
-    late: slowAppLags,
+    late: lateAppLags,
     relays: true, // Confirms that this status is about the worker's region alone.
     excluded: link.excluded, // A stale worker learns from this list that it has been drained or removed.
     ...(!link.isCurrent && { unreached: 1 }),

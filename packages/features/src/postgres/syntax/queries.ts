@@ -5,9 +5,8 @@
  *
  * This is a recursive-descent parser, in which each method reads the part of the grammar that it is named after.
  *
- * On the token cursor, `word` peeks, `takeIf` consumes the given tokens if they come next, and `readThenExpect(end, read)` calls
- * `read` and then requires the token `end`. `word(n)` peeks n tokens further, `takeOne` consumes one of several
- * alternatives, `list` reads items separated by commas, and `withinDepthLimit` enforces the limit on nesting.
+ * On the token cursor, `peekWord(n)` looks n tokens past the next one, and `takeIf` consumes a sequence of tokens if it
+ * comes next. `takeOne` consumes one of several alternatives, and `list` reads items separated by commas.
  */
 import { AppError } from "@patina/base";
 import { unsupported } from "../refusals.js";

@@ -117,7 +117,7 @@ export function applyToDecimals(operator: string, left: Decimal, right: Decimal)
   return { digits: applyToIntegers(operator, digitsAt(left, exponent), digitsAt(right, exponent)), exponent };
 }
 
-/** Converts a decimal to the nearest value that SQLite can hold. */
+/** Throws if the decimal overflows a double, or underflows to zero. */
 export function nearestSqliteNumber({ digits, exponent }: Decimal): number | bigint {
   const isInt64 = exponent === 0 && BigInt.asIntN(64, digits) === digits;
   if (isInt64) return digits;
@@ -151,8 +151,8 @@ export function decimalResult(operator: string, left: Value, right: Value, scale
 }
 
 /**
- * Rounds a quotient to the 15 digits that a double holds reliably. If the last of them is 0, the rounding may have
- * reached a round number, so it is skipped. Otherwise 1.9999999999999998 would become 2, and its `floor` 2 as well.
+ * Rounds a quotient to the 15 digits that a double holds reliably, unless the last of them would be 0. That exception
+ * keeps 1.9999999999999998 from becoming 2.00000000000000, which would change its `floor` from 1 to 2.
  */
 function roundedQuotient(quotient: number): number {
   const rounded = quotient.toExponential(14);

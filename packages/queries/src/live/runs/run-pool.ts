@@ -61,8 +61,10 @@ export class RunPool {
   }
 
   /**
-   * Runs a query when its turn comes. After `close`, the promise never settles, because a rejection would delete the
-   * query from the journal, and its clients could not resume after the restart.
+   * Runs a query when its turn comes. `caller` identifies the client, because clients take turns within a lane.
+   *
+   * After `close`, an unfinished run's promise never settles. A rejection would delete the query from the journal of
+   * live queries, and its clients could not resume after the agent's restart.
    */
   async run(id: string, caller: string, buildRequest: () => RunRequest): Promise<Run> {
     const nowMs = systemNow().monotonicMs;
@@ -157,7 +159,8 @@ export class RunPool {
     query.lane = run.cpuMs > slowAboveMs ? slow : quick;
     query.cpuMs += run.cpuMs;
     query.pausedUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
-    // A plan with the unit `query`, such as one with a LIMIT, cannot recompute any part of its result alone.
+    // Only a keyed query can be updated incrementally. Even then, the smallest `unit` that can be recomputed may be the
+    // whole query, for example with a LIMIT.
     query.rerunsOnEveryChange = !run.isKeyed || run.planned.plan.keyed?.unit === "query";
   }
 }

@@ -18,7 +18,7 @@ export class Damping {
     this.#config = config;
   }
 
-  /** Records a disappearance, and returns how long to wait before the app is removed. */
+  /** The removal's delay starts at `holdDownMs`, and doubles for each recent, earlier flap beyond `flapsFree`. */
   recordFlapAndGetDelayMs(app: string, nowMs: number): number {
     const { flapsFree, flapHalfLifeMs, flappersMax, holdDownMs, holdDownMaxMs } = this.#config;
     const before = this.#flaps.get(app);

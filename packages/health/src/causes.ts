@@ -1,8 +1,8 @@
 /**
  * Groups findings (the entries of `patina status`) so that one fault appears as one entry. A finding is nested under
  * the finding that causes it: for example, an old checkpoint goes under an unreadable store. Identical findings from
- * several agents are merged. A finding is only ever nested under one that is at least as severe, so no problem is
- * hidden.
+ * several agents are merged. So that no problem is hidden, a cause must be at least as severe as its effect. Only a
+ * lost cluster goes under its cause, `waiting-agents`, without that comparison.
  */
 import { lossFindingName } from "./contact-findings.js";
 import { GLOBAL } from "./facts.js";

@@ -63,7 +63,10 @@ export interface PlacedRegion extends RegionDetails {
   readonly region: string;
   /** From the index: `serving` if a machine is started, or else `standby`. Undefined if the index has no entry. */
   readonly class?: PlacementClass | undefined;
-  /** `live` if the region answers. Otherwise `fresh`, `stale` or `expired`, by the age of its last heartbeat. */
+  /**
+   * If the region answers: `live`, or `fresh` for a cached answer, or `stale` if its agent is behind. Otherwise
+   * `fresh`, `stale` or `expired`, by the age of the region's last heartbeat.
+   */
   readonly grade: Grade;
   readonly ageMs: number;
   /** Whether this comes from the region's current response, from a cached response, or from the index alone. */
@@ -88,9 +91,9 @@ export interface Placement {
   readonly result: "found" | "absent" | "unknown";
   /** True when every region that could have the app has answered with all its machines, or is known not to have it. */
   readonly complete: boolean;
-  /** Regions that answered come first, each group in the plan's order. */
+  /** The regions that have the app. Those that are known only from the index come last. */
   readonly regions: readonly PlacedRegion[];
-  /** Regions that did not answer, with the reason. `regions` may show them as well, from the index. */
+  /** Regions without a full, usable answer, with the reason. `regions` may still show what is known about them. */
   readonly missing: readonly Missing[];
   /** With `wait`: whether a region that holds the write has answered. Until then the placement is incomplete. */
   readonly hasWaited?: boolean;

@@ -105,6 +105,7 @@ export async function leaveSource(
   worker: string,
   source: string,
 ): Promise<void> {
+  // `write` makes the stored rows match the given ones, so an empty map deletes them all.
   const [problem] = await new OwnRows(client, worker, source).write(new Map(), say);
   if (problem !== undefined) throw new AppError("sql-error", problem);
   await new Lease(client, source).end();

@@ -3,7 +3,7 @@
  * then, or it would claim that its region has no apps.
  *
  * - An agent with other hosts as seeds waits until it has their data (`finishIfMembersListed`).
- * - An agent without such seeds is a "founder". It creates a new cluster, and does not wait.
+ * - An agent without such seeds is a "founder". It normally creates a new cluster, without waiting.
  * - A founder that restarts with a replaced disk is empty again, but its cluster exists. A founder therefore does wait
  *   if a peer has the founder's earlier writes (`onHoldings`), or if `clusterMayExist` is set.
  */
@@ -23,7 +23,7 @@ export class Joining {
   clusterMayExist = false;
   /** Whether a peer has writes that this node made with an earlier disk. */
   #hasLostDisk = false;
-  /** Whether the agent has waited so long that `finishIfMembersListed` accepts a majority instead of all members. */
+  /** Whether `finishIfMembersListed` accepts a majority instead of all members. */
   #hasWaited = false;
 
   constructor(database: DatabasePort, isNew: boolean, seeds: readonly string[]) {
@@ -58,8 +58,8 @@ export class Joining {
     this.#hasLostDisk ||= [...peerHoldings.keys()].some(
       (origin) => originNode(origin) === node && localHoldings.get(origin) === undefined,
     );
-    // A founder has no timer that calls `acceptMajorityFromNow`, so a single faulty member could keep it waiting for ever. A
-    // founder therefore accepts a majority from its first contact with a peer.
+    // A founder has no timer that calls `acceptMajorityFromNow`, so a single faulty member could keep it waiting for
+    // ever. A founder therefore accepts a majority from its first contact with a peer.
     this.#hasWaited ||= this.#seeds.length === 0;
   }
 
@@ -67,7 +67,8 @@ export class Joining {
    * Finishes joining if the cluster's data has arrived. Call it whenever the agent has caught up with a peer.
    *
    * Catching up proves nothing by itself, because the peer may be empty too. The replicated member table must also list
-   * every live member. After `acceptMajorityFromNow`, a majority is enough, because some member may be unable to send its row.
+   * every live member. After `acceptMajorityFromNow`, a majority is enough, because some member may be unable to send
+   * its row.
    */
   finishIfMembersListed(liveMembers: () => readonly NodeId[]): void {
     if (!this.#isNew) return;

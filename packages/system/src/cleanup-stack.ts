@@ -22,7 +22,7 @@ export class CleanupStack {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Cleans up after a failed start. It rethrows the original error, and ignores any errors from closing. */
+  /** Cleans up after a failed start. Errors from closing are ignored, so that they do not hide `reason`. */
   async closeAllAndRethrow(reason: unknown): Promise<never> {
     await this.closeAll().catch(() => undefined);
     throw reason;

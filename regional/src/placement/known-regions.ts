@@ -35,7 +35,7 @@ export class KnownRegions {
    */
   subscribe(app: string, need: DetailLevel = "rows"): AppSnapshot | undefined {
     try {
-      // `subscribeAndRead` subscribes, and returns what is cached so far without waiting.
+      // This returns what is cached so far, without waiting for a router.
       return appNameProblem(app) === undefined ? this.#options.view.subscribeAndRead(app, need) : undefined;
     } catch (thrown) {
       if (asAppError(thrown).code !== "too-many") throw thrown;

@@ -26,6 +26,7 @@ export function loadSavedApps(
       atMs: toMonotonic(arrivedMs),
       staleSinceMs: toMonotonic(staleSinceMs),
     });
+    // The link now has the app's data. The view, the cache that serves lookups, needs an entry for the app too.
     view.adopt(app, hasAllColumns ? "rows" : "endpoints");
   }
 }

@@ -56,7 +56,7 @@ export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
   return [...new Set(kept.map(({ manifest }) => manifest))];
 }
 
-/** Fetches a cluster's checkpoint notes. Returns undefined if no member is reachable. */
+/** Returns undefined if no member is reachable. */
 export async function fetchCheckpointNotes(
   fleet: Fleet,
   cluster: string,

@@ -24,7 +24,10 @@ export async function fleetToCheck(options: CommonOptions & { force?: boolean })
   });
 }
 
-/** Throws if a host lacks the new key, which is the first of `keys`, or cannot be asked which keys it has. */
+/**
+ * Throws if a host lacks the new key, which is the first of `keys`, or cannot be asked which keys it has. Without a
+ * fleet, it only prints that nothing was checked.
+ */
 export async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined)
     return note("No fleet was specified, so the command did not check whether agents still need an old key.");

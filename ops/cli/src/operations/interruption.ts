@@ -1,7 +1,7 @@
 /**
  * Handles Ctrl-C for commands that should not just die. With `onCtrlC`, a command can finish its current step and shut
- * down cleanly. With `setInterruptMessage`, it tells the operator what state it leaves behind before exiting. A second Ctrl-C
- * exits immediately.
+ * down cleanly. With `setInterruptMessage`, it tells the operator what state it leaves behind before exiting. A second
+ * Ctrl-C exits immediately.
  */
 import { note } from "../output.js";
 
@@ -12,7 +12,7 @@ import { note } from "../output.js";
 const DUPLICATE_SIGNAL_MS = 500;
 const LAST_STEP_WITHIN_MS = 2000;
 
-/** The arguments of the latest call to `setInterruptMessage`. It is undefined until the first call installs the handler. */
+/** The latest arguments of `setInterruptMessage`. It is undefined until the first call installs the handler. */
 let pending: { readonly text: string; readonly lastStep: (() => Promise<void>) | undefined } | undefined;
 
 /** Calls `handle` on the first Ctrl-C. Returns a function that removes the handler. */

@@ -4,7 +4,7 @@
  * 1. It rejects requests from web pages of other sites.
  * 2. It identifies the caller by its token, signed header or certificate.
  * 3. It checks that the caller has the permission (`right`) which the route needs.
- * 4. It returns a _lease_, which tells the route who is calling for as long as the request runs.
+ * 4. It returns an `AdmittedRequest`, which tells the route who is calling for as long as the request runs.
  *
  * The setting `api.access` selects the mode of step 3. Suppose that a caller with a `read` token sends a write.
  * `enforce` rejects the write, and `open` admits it. `report` admits it too, but lists the caller as _unfit_, so that
@@ -68,9 +68,9 @@ export class Guard {
   }
 
   /**
-   * Admits a request and returns its lease, or throws:
+   * Admits a request, or throws:
    *
-   * - `origin-refused`, in every mode.
+   * - `origin-refused`, or `agent-unreachable` if this agent is revoked, in every mode.
    * - `credential-missing`, `credential-refused` or `right-missing`, under `enforce`.
    * - `too-many`, after many rejections of one address, or if no connection slot is free.
    */
@@ -85,21 +85,21 @@ export class Guard {
     const isThisAgent = (host: string): boolean => this.#hostCheck.isThisAgent(host, request);
     const identified = await this.#identifier.identify({ ...request, isThisAgent });
     const caller = effectiveCaller(identified, request);
-    if (mode === "open") return this.#grantLease(request, caller, access);
+    if (mode === "open") return this.#accept(request, caller, access);
 
     // `report` must list every caller that `enforce` would reject, so repeat the host check as `enforce` makes it.
     const unknownHostRefusal = mode === "report" ? this.#hostCheck.refusal(request, "all-clients") : undefined;
     const refusal = unknownHostRefusal ?? permissionError(identified, caller, access);
-    if (refusal === undefined) return this.#grantLease(request, caller, access);
+    if (refusal === undefined) return this.#accept(request, caller, access);
     if (mode === "enforce") throw this.#recordRejection(refusal, request, caller, access);
     this.#listAsUnfit(request, caller, access, refusal);
-    return this.#grantLease(request, caller, access);
+    return this.#accept(request, caller, access);
   }
 
-  /** Throws `agent-unreachable` if this agent's host has been revoked. */
+  /** The error's code is `agent-unreachable`. */
   throwIfAgentRevoked(): void {
-    const shutOut = this.#options.shutOut?.();
-    if (shutOut !== undefined) throw shutOut;
+    const revokedError = this.#options.shutOut?.();
+    if (revokedError !== undefined) throw revokedError;
   }
 
   /**
@@ -137,13 +137,13 @@ export class Guard {
   }
 
   /**
-   * Creates the lease of an admitted request, after claiming one of the listener's limited connection slots. Throws
+   * Creates the `AdmittedRequest`, normally after claiming one of the listener's limited connection slots. Throws
    * `too-many` if no slot is free.
    */
-  #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): AdmittedRequest {
+  #accept(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): AdmittedRequest {
     const { socket, held: response, from, operation } = request;
     // Permissions apply under `enforce`, and also at a listener that requires credentials in every mode (`isStrict`).
-    // Such a listener rejects unauthorised callers itself, by checking the lease.
+    // Such a listener rejects unauthorised callers itself, by checking the returned `caller`.
     const permissionsApply = this.isEnforced || access.isStrict === true;
     // Where permissions do not apply, ignore a token's restriction to certain apps.
     const caller = permissionsApply ? identifiedCaller : { ...identifiedCaller, apps: undefined };

@@ -75,7 +75,7 @@ function stoppedNodes(members: readonly Member[]): NodeId[] {
   return members.filter(({ state }) => !isUpFor("presence", state)).map(({ nodeId }) => nodeId);
 }
 
-/** `eviction` only prepares a write, and returns undefined for a node that is not on the roster. */
+/** `planEviction` only prepares a write, and returns undefined for a node that is not on the roster. */
 function isOnRoster(agent: AgentPort, node: NodeId): boolean {
   return agent.planEviction(node) !== undefined;
 }

@@ -54,11 +54,11 @@ export class CheckpointWriter {
   }
 
   /**
-   * Takes a base, after waiting for any base in progress. Throws `disk-full`, `not-ready` if this replica is
+   * First waits for any base that is in progress. Throws `disk-full`, `not-ready` if this replica is
    * incomplete, or `divergence` if replicas have the same transactions but different rows.
    */
   async takeBase(): Promise<Manifest> {
-    this.#options.divergence.throwIfDiverged(); // Throws only while replicas differ.
+    this.#options.divergence.throwIfDiverged();
     return this.#baseRuns.run();
   }
 
@@ -142,7 +142,7 @@ export class CheckpointWriter {
     // replica only lacks some of B's transactions, the next delta tries again. If B is lost or too old, a retry cannot
     // succeed.
     const isWorthRetrying = delta?.kind === "behind";
-    if (!isWorthRetrying) this.#skippedBase.stopChecking(id, level); // Stops further attempts on this base at this level.
+    if (!isWorthRetrying) this.#skippedBase.stopChecking(id, level);
     await rm(path, { force: true });
     return undefined;
   }

@@ -12,7 +12,7 @@ import { decodeChunk, packInCallingThread } from "../taking/chunk-codec.js";
 import { readChunk } from "../taking/chunk-object.js";
 
 interface CopiedChunk {
-  /** The number of bytes that were written and read back. */
+  /** The bytes that this call wrote and read back. A write under another copy number is not read back, so it is 0. */
   readonly verifiedBytes: number;
   /** What is wrong with the chunk, if the old store has no intact object for it. */
   readonly finding?: Finding | undefined;

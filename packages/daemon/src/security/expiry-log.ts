@@ -20,7 +20,7 @@ type Stage = "not-yet-valid" | "valid" | "expiring" | "expired";
 export class ExpiryLog {
   readonly #log: Logger;
   readonly #now: () => Now;
-  /** The last warning about each certificate. Its time is monotonic, since the wall clock may be wrong. */
+  /** Each certificate's last recorded stage. Its time is monotonic, since the wall clock may be wrong. */
   readonly #lastWarnings = new Map<string, { readonly stage: Stage; readonly atMs: number }>();
 
   constructor(log: Logger, now: () => Now) {
@@ -43,8 +43,8 @@ export class ExpiryLog {
   }
 
   /**
-   * Warns when the stage changes, and then once a day. `atMs` is the certificate's expiry or, if it is not yet valid,
-   * the start of its validity.
+   * Warns when the stage changes, and then once a day. The stage `valid` is recorded, but logs nothing. `atMs` is the
+   * certificate's expiry or, if it is not yet valid, the start of its validity.
    */
   #warn(what: string, stage: Stage, atMs: number): void {
     const log = this.#log;

@@ -46,7 +46,7 @@ const HARMLESS_WORDS = setOf(
   "asc current_date current_time current_timestamp desc end false glob integer left like real text true",
 );
 
-/** Returns the most copies of one column or parameter that the expressions make per row, or UNBOUNDED if unknown. */
+/** Returns the cost per row, for the column or parameter that is copied most often. It is at least 1. */
 export function maxValueCopies(tokens: Tokens, textOf: TextOf = literalText): number {
   if (tokens.some(({ depth }) => depth > DEPTH_MAX || depth < 0)) return UNBOUNDED;
   const copies = new Map<string, number>();

@@ -72,7 +72,10 @@ function otherTierCaDir({ cluster }: FleetHost, enrolledKeysDir: string | undefi
   return `${DIR_PLACEHOLDERS.etc}/tls/${cluster === GLOBAL_CLUSTER ? "regions" : "routers"}`;
 }
 
-/** `worker` is the agent's name. A router that was added by 0.4.0 is not `named`, and gets none. */
+/**
+ * The setting `worker` is the agent's name, even on a router. A router that was added by 0.4.0 is not `named`, and gets
+ * none. `machine_owners` keeps other agents from changing a worker's rows in the table `machines`.
+ */
 function nameSettings({ cluster, name, named }: FleetHost): TomlTable {
   if (cluster !== GLOBAL_CLUSTER) return { worker: name, machine_owners: true };
   return named === true ? { worker: name } : {};

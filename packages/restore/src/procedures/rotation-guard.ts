@@ -26,7 +26,10 @@ export function storesOf(fleet: Fleet): string[] {
   return [...new Set(named.map((it) => openObjectStore(it).url))];
 }
 
-/** Throws `store-differs` if `storeToRotate` is empty, or if the key is this fleet's and the store is not. */
+/**
+ * Applies only if the store or the key belongs to this fleet. It then throws `store-differs` if `storeToRotate` is
+ * empty, or cannot be shown to be the fleet's store.
+ */
 export async function assertRightStoreToRotate(
   storeToRotate: ObjectStore,
   ring: KeyRing,
@@ -45,7 +48,7 @@ export async function assertRightStoreToRotate(
   if (!isThisFleetsKey) return;
   await refuseEmptyStore(storeToRotate, UNCHANGED);
 
-  // The fleet's files do not list this URL, but it may be an alias for the fleet's store. `probeForStoreMismatch` tests that
+  // The fleet's files do not list this URL, but it may be an alias for the fleet's store. The probe tests that
   // with one agent for each store, and returns undefined if it finds a match. Without an agent, the URL is rejected.
   const holderByStore = new Map(keyHolders.map((it) => [it.store ?? "", it]));
   const objections =

@@ -1,7 +1,7 @@
 /**
  * A catalog lists the machines of all apps in all regions. This class decides whether the catalog includes one region,
- * and keeps the connection (`link`) to that region subscribed to all apps. A region is left out if it is unreachable,
- * or if it has too many machines.
+ * and keeps the connection (`link`) to that region subscribed to all apps. A region is left out if its first load
+ * fails, if it stays unreachable for too long, or if it has too many machines.
  */
 import type { RegionLink } from "../sources/region-answers.js";
 import { OversizeBackoff } from "./oversize-backoff.js";
@@ -23,7 +23,7 @@ export class RegionListing {
   readonly #addedMs: number;
   /** How long an unreachable region's machines stay listed. */
   readonly #keepMs: number;
-  /** Tells the catalog to add or remove the region's machines. If there are too many, the callback calls `unlistAsTooLarge`. */
+  /** Tells the catalog to add or remove the region's machines. The catalog may react with `unlistAsTooLarge`. */
   readonly #onListedChange: () => void;
   /** Pauses the subscription after the region has turned out to have too many machines. */
   readonly #backoff: OversizeBackoff;
@@ -47,7 +47,6 @@ export class RegionListing {
     return this.#isListed;
   }
 
-  /** Whether the region is left out because of its size. */
   get isTooLarge(): boolean {
     return this.#backoff.isPaused;
   }
@@ -56,7 +55,7 @@ export class RegionListing {
   update(nowMs: number): void {
     this.#backoff.resumeIfDue(nowMs);
     if (this.#backoff.isPaused) return;
-    this.#link.setSubscribedToAll(true); // Subscribes to all apps.
+    this.#link.setSubscribedToAll(true);
     this.#updateStatus(nowMs);
     if (this.#status === "known") this.#backoff.noteLoadFinished();
   }
@@ -82,7 +81,7 @@ export class RegionListing {
   }
 
   #updateDuringLoad(): void {
-    // An agent that has not caught up with its region (`isPrimaryCatchingUp`) may lack rows, so it counts as not responding.
+    // An agent that has not caught up with its region may lack rows, so it counts as not responding.
     const isResponding = this.#link.failure === undefined && !this.#link.isPrimaryCatchingUp;
     if (this.#status === "loading" && !isResponding) return this.#setStatus("unknown");
 
@@ -93,7 +92,7 @@ export class RegionListing {
     if (mayListPartialLoad) this.#setListed(isResponding);
   }
 
-  /** Unlists a region that has too many machines, and unsubscribes from it. `update` retries after a long pause. */
+  /** Also unsubscribes from the region. `update` retries after a long pause. */
   unlistAsTooLarge(nowMs: number): void {
     this.#backoff.pause(nowMs);
     // Treat the region like one that could never be reached: `unknown` for the first `keepMs`, and `lost` after that.

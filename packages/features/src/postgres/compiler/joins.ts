@@ -23,7 +23,7 @@ export function joinSources({ side, on, using, ...sources }: Join, left: From, r
   const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
   const pairs = names.map((name) => [usingColumn(left, name), usingColumn(right, name)] as const);
   // An outer join fills the unmatched side with NULLs, so a merged column reads the side that keeps all its rows. In a
-  // FULL join, either side may be NULL, so the column reads both. `combineInCommonType` converts them to their common type.
+  // FULL join, either side may be NULL, so the column reads both.
   const merged = pairs.map(([one, other]): Field => {
     const either = combineInCommonType([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
     const preserved = side === "right" ? other : one;

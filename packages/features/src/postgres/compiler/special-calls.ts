@@ -2,8 +2,8 @@
  * Compiles the PostgreSQL functions that need more than a fixed signature to be translated into SQLite's SQL. For
  * example, `coalesce` returns the common type of its arguments, and `now()` becomes one literal for the whole query.
  *
- * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. `combineInCommonType` converts several of them to
- * their common type, and passes their SQL to a callback that writes the call.
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. `combineInCommonType` converts
+ * several of them to their common type, and passes their SQL to a callback that writes the call.
  */
 import { sqlStateError, unsupported } from "../refusals.js";
 import type { Call } from "../syntax/tree.js";

@@ -4,7 +4,7 @@
  */
 import { sqlStateError, unsupported } from "../refusals.js";
 
-/** Rounds a `numeric`: halves go away from zero. It works on the decimal digits, so 1.005 becomes 1.01. */
+/** Rounds a `numeric`, by default with halves away from zero. It works in decimal, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
   const scaled = shift(Math.abs(value), digits);
   const mayHaveFraction = scaled < Number.MAX_SAFE_INTEGER;

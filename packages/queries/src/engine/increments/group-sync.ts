@@ -24,12 +24,12 @@ export function syncGroups<Query>(
     if (mayHaveInvalidUtf8(group)) return "needs-whole-run";
     const matchesInDatabase = matches.read(statements, group);
     const differing = symmetricDifference(matches.remembered.inGroup(group), matchesInDatabase);
-    // `refreshAndListGroups` works on one table row at a time. Every match includes a row of the first table in FROM, so refreshing
-    // those rows covers all the differing matches.
+    // Matches are refreshed for one table row at a time. Every match includes a row of the first table in FROM, so
+    // refreshing those rows covers all the differing matches.
     const keys = new Set([...differing].map(firstSourceKey));
     for (const key of keys) {
       const firstTable = must(matches.remembered.sources[0], "a source");
-      // `refreshAndListGroups` remembers the row's current matches, and returns the groups that the row was in and is in now.
+      // The affected groups are those that the row was in and is in now.
       for (const affectedGroup of matches.refreshAndListGroups(firstTable, key)) groups.add(affectedGroup);
     }
   }

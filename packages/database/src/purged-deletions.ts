@@ -17,7 +17,7 @@ export function purgeRecordOf({ deletions }: ReplicatedDatabase): PurgeRecord {
   return {
     heads: deletions.latestPurgedVersions(), // `A: 8` means that A's last purged deletion was in version 8.
     horizon: deletions.horizon, // The latest timestamp of any purged tombstone.
-    settled: deletions.versionsHeldAtPurge(), // `A: 10` means that the source had all of A's versions 1-10 when it purged.
+    settled: deletions.versionsHeldAtPurge(), // `A: 10` means that the source had A's versions 1-10 when it purged.
   };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Remembers which unreachable (`silent`) hosts are definitely down.
+ * Remembers which unreachable (`silent`) hosts are definitely down, until the region has recorded their departure.
  *
  * Say iad-3 dies at 9:00, and at 10:00 this agent loses contact with most of its region. The agent may itself be the
  * isolated one, so it keeps sending traffic to the hosts that it cannot reach. It must still leave out iad-3.

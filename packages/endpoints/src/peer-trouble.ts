@@ -28,7 +28,7 @@ export interface Peer {
   readonly state: AgentSeen["state"];
   /** Changes with each start of its process. */
   readonly boot: number;
-  /** The peer's latest changes are overdue at this agent. */
+  /** The peer's latest changes are overdue at this agent. The cause `late` also needs a large and lasting lag. */
   readonly isLate: boolean;
 }
 
@@ -91,9 +91,9 @@ export class PeerTrouble {
       return;
     }
     this.#lateSinceMs ??= nowMs;
-    const isLateLongEnough = nowMs - this.#lateSinceMs >= CONFIRMATION.seenLateMs;
+    const isOverdueLongEnough = nowMs - this.#lateSinceMs >= CONFIRMATION.seenLateMs;
     const allowedMs = this.#isLagging ? CONFIRMATION.caughtUpMs : CONFIRMATION.behindMs;
-    this.#isLagging = isLateLongEnough && !observer.hasCaughtUpWith(node, nowMs - allowedMs);
+    this.#isLagging = isOverdueLongEnough && !observer.hasCaughtUpWith(node, nowMs - allowedMs);
   }
 
   #updateReturn({ node, state }: Peer, observer: Observer, nowMs: number): void {
@@ -105,8 +105,8 @@ export class PeerTrouble {
     // The fault may be at this agent, so a loss of contact is not held against the peer.
     if (observer.isCutOff) return this.#markSteady();
 
-    const isSuspectedAndLate = state === "suspect" && isLate;
-    if (state === "dead" || isSuspectedAndLate) {
+    const isSuspectedAndOverdue = state === "suspect" && isLate;
+    if (state === "dead" || isSuspectedAndOverdue) {
       const hadJustReturned = !this.#isOutOfContact && this.#backAtMs !== undefined;
       if (hadJustReturned) this.#isFlapping = true;
       this.#isOutOfContact = true;

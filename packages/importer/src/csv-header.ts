@@ -1,7 +1,7 @@
 /**
  * Matches the header of an imported CSV file with the table's columns. One field can fill several columns. For example,
- * with the header `app,state` and `--map id=app`, the first field fills both `app` and `id`. Any mistake in the header
- * aborts the import.
+ * with the header `app,state` and `--map id=app`, the first field fills both `app` and `id`. A mistake in the header
+ * aborts the import, except that `ignoreUnknown` skips fields with unknown names.
  */
 import { AppError } from "@patina/base";
 import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.js";
@@ -13,8 +13,8 @@ import { ENCODING_HINT, type ReadOptions } from "./source.js";
 export const REPLACEMENT_CHARACTER = "\uFFFD";
 
 /**
- * Returns the columns for each field of the header. Throws if a name is unknown or repeated, or a needed one is
- * missing. `names` has the table's columns, and `names.mapped` gives the field that `--map` assigns to a column.
+ * Returns the columns for each field of the header. Throws if a name is repeated, is needed but missing, or is unknown
+ * and not ignored. `names` has the table's columns, and `names.mapped` gives the field that `--map` assigns to each.
  */
 export function matchHeader(header: CsvRecord, names: ColumnNames, { ignoreUnknown }: ReadOptions): ImportColumn[][] {
   const filledColumns = new Set<ImportColumn>();

@@ -71,7 +71,7 @@ export class Outbox {
     this.#effects.push({ kind: "refused", from, reason });
   }
 
-  /** Asks for a restart: peers ignore this process, because they know of a later start of this node, number `boot`. */
+  /** Call it if peers ignore this process, because they know of a later start of this node, number `boot`. */
   requestRestartAbove(boot: number): void {
     this.#effects.push({ kind: "outlived", boot });
   }
@@ -80,7 +80,7 @@ export class Outbox {
     this.#effects.push({ kind: "wake", afterMs: Math.max(0, timer.atMs - now.monotonicMs), timer });
   }
 
-  /** Schedules a periodic timer. It replaces the previous one of its kind. */
+  /** Sets the timer for a periodic task's next run. Any earlier timer of that task is ignored when it fires. */
   scheduleTask(kind: PeriodicTask, afterMs: number, now: Now): void {
     const atMs = now.monotonicMs + afterMs;
     this.#timerDueMs.set(kind, atMs);

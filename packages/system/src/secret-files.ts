@@ -1,7 +1,7 @@
 /**
  * Writes keys, certificates and other secrets to files with the right permissions. The writes are durable, because a
- * key must survive a power failure if the data encrypted with it does. A replaced file keeps its owner and mode, and
- * symbolic links are followed, so that the agent's user can still read the file.
+ * key must survive a power failure if the data encrypted with it does. So that the agent's user can still read a
+ * replaced file, symbolic links are followed, and the owner and mode are kept where that is possible and safe.
  */
 import { chmodSync, existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -18,8 +18,8 @@ const GROUP_WRITE = 0o020;
 const PERMISSION_BITS = 0o777;
 
 /**
- * Writes a file that only its owner can read, from the moment that it is created. If it replaces a secret that the
- * group could read, the group keeps that access.
+ * A new file is readable only by its owner, from the moment that it is created. If the file replaces a secret that only
+ * the owner and the group could read, the group keeps that access, unless it could also write.
  */
 export function writeSecret(path: string, text: string): void {
   writeInPlaceOf(path, path, text, { secret: true });

@@ -1,6 +1,6 @@
 /**
- * An API request that has passed the access check gets a _lease_, which lasts as long as the request. It tells the
- * route who is calling, and signals when the route's work should stop.
+ * An `AdmittedRequest` describes an API request that has passed the access check. It tells the route who is calling,
+ * and signals when the route's work should stop.
  */
 import type { Caller } from "../rights.js";
 
@@ -25,17 +25,14 @@ export interface AdmittedRequest {
   readonly signal: AbortSignal;
 }
 
-/**
- * Creates a lease. Its signal is created lazily, because most requests never use it, and creating one takes longer than
- * admitting a request.
- */
+/** The signal is created lazily, because most requests never use it, and it costs more than admitting a request. */
 export function createAdmittedRequest(
   handle: RequestHandle | undefined,
-  terms: Omit<AdmittedRequest, "signal">,
+  fields: Omit<AdmittedRequest, "signal">,
 ): AdmittedRequest {
   let cachedController: AbortController | undefined;
   return {
-    ...terms,
+    ...fields,
     get signal() {
       if (cachedController !== undefined) return cachedController.signal;
       const controller = new AbortController();

@@ -1,7 +1,7 @@
 /**
  * The API routes that run SQL on this agent's replica, in Corrosion's formats for compatibility. `/v1/transactions`
  * commits a list of statements as one transaction. `/v1/queries` streams one query's result as JSON lines: first the
- * column names, then the rows, and last `eoq` (end of query). `admittedRequestOf(c)` identifies the caller, whose limits apply.
+ * column names, then the rows, and last `eoq` (end of query). Both routes apply the caller's limits.
  */
 import { AppError, shortened, type WriteOutcome } from "@patina/base";
 import { API, type GivenAnswer, NDJSON } from "@patina/contract";
@@ -40,8 +40,7 @@ export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => num
         for await (const lines of batches) await out.write(lines);
         await out.write(`${JSON.stringify({ eoq: { time: (monotonicMs() - startedMs) / 1000 } })}\n`);
       } catch (thrown) {
-        // The status has already been sent, so the error becomes the stream's last line instead of `eoq` (end of
-        // query).
+        // The status has already been sent, so the error becomes the stream's last line instead of `eoq`.
         const { detail, code, hint } = problemOf(thrown);
         await out.write(`${JSON.stringify({ error: detail, code, hint })}\n`);
       }

@@ -41,7 +41,7 @@ export class IndexAudit {
     this.#ghosts = [];
   }
 
-  /** Records that the index is being read, while the new rows of the `unsent` apps are still on their way. */
+  /** Call it when the index is about to be read. The new rows of the `unsent` apps are still on their way. */
   skipUnsentApps(unsent: Iterable<string>): void {
     this.#justPublished = new Set(unsent);
   }

@@ -63,8 +63,8 @@ export class Retries {
   }
 
   /**
-   * Returns how many attempts are allowed after this error. A closed connection gets a second attempt even if retries
-   * are turned off, because a working server may close a keep-alive connection at any time.
+   * Returns the limit on all attempts, given this error. If the store has been working, a closed connection gets a
+   * second attempt even if retries are turned off, because a server may close a keep-alive connection at any time.
    */
   #attemptsMaxAfter(thrown: unknown): number {
     const { attempts } = this.#limits;

@@ -60,9 +60,9 @@ export class ReportedFindings {
    * every restart causes briefly. The seconds are counted as checks, so time in which the process was stalled does not
    * count.
    */
-  watch(fault: FindingName, text: FindingText, afterSeconds = 0): void {
+  watch(name: FindingName, text: FindingText, afterSeconds = 0): void {
     let checksInARow = 0;
-    this.#checks.set(fault, () => {
+    this.#checks.set(name, () => {
       const found = text();
       checksInARow = found === undefined ? 0 : checksInARow + 1;
       return checksInARow > afterSeconds ? found : undefined;
@@ -73,20 +73,20 @@ export class ReportedFindings {
   checkAll(): void {
     const { log } = this.#options;
     const found = new Map<FindingName, string>();
-    for (const [fault, check] of this.#checks) {
+    for (const [name, check] of this.#checks) {
       const text = check();
-      if (text !== undefined) found.set(fault, text);
+      if (text !== undefined) found.set(name, text);
     }
-    for (const [fault, text] of found) if (!this.#logged.has(fault)) log.warn({ fault }, text);
-    for (const fault of this.#logged.keys()) if (!found.has(fault)) log.info({ fault }, "a finding has cleared");
+    for (const [name, text] of found) if (!this.#logged.has(name)) log.warn({ fault: name }, text);
+    for (const name of this.#logged.keys()) if (!found.has(name)) log.info({ fault: name }, "a finding has cleared");
     this.#logged = found;
     this.#withUnlogged = undefined;
   }
 
   /** Runs one check immediately, for a finding that must be visible without delay. The next `checkAll` logs it. */
-  checkOne(fault: FindingName): void {
-    const text = this.#checks.get(fault)?.();
-    if (text !== undefined) this.#withUnlogged = new Map([...this.found, [fault, text]]);
+  checkOne(name: FindingName): void {
+    const text = this.#checks.get(name)?.();
+    if (text !== undefined) this.#withUnlogged = new Map([...this.found, [name, text]]);
   }
 
   close(): void {

@@ -34,7 +34,7 @@ export interface ImageFacts {
 
 /**
  * Describes a database for its manifest, inside the caller's transaction if there is one. Counting rows reads all of
- * them.
+ * them, so by default each table's `rows` is null.
  */
 export function readFacts(db: Database, extent: "with rows counted" | "cheaply" = "cheaply"): ImageFacts {
   const sql = readMeta(db, "schema") ?? "";
@@ -43,9 +43,9 @@ export function readFacts(db: Database, extent: "with rows counted" | "cheaply" 
   const digest = new Digest(db);
   const sums = new Map(digest.tables());
   const tables = tablesOf(db, schema).map(({ name, rowsTable }) => {
-    const digest = sums.get(name) ?? sumText(0n);
+    const tableDigest = sums.get(name) ?? sumText(0n);
     const rows = extent === "cheaply" ? null : countRows(db, rowsTable);
-    return [name, { rows, digest }] as const;
+    return [name, { rows, digest: tableDigest }] as const;
   });
   const holdings = [...origins.holdings()].map(([origin, holding]) => {
     return [origin, heldVersions(holding).toString()] as const;

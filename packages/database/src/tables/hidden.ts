@@ -31,8 +31,8 @@ interface Hidden {
 }
 
 /**
- * Records a column as hidden, or the `WHOLE_TABLE`. A hidden column normally stays in its SQLite table. A column with a
- * CHECK constraint is instead set aside (`isAside`): it leaves the table, and its values are kept in `_patina_extras`.
+ * `column` may be `WHOLE_TABLE`. A hidden column normally stays in its SQLite table. A column with a CHECK constraint
+ * leaves the table instead (`isAside`), and its values move to the side table `_patina_extras`.
  */
 export function recordAsHidden(
   db: Database,

@@ -3,7 +3,7 @@
  * SQLite cannot be interrupted there, so a statement has to stop itself:
  *
  * 1. `rewrite` adds calls of counting functions to its WHERE clause, as in `WHERE _patina_visit() AND … AND (b = ?)`.
- * 2. `checkPlan` verifies that SQLite's query plan calls those functions for every row that it visits.
+ * 2. For an UPDATE or DELETE, `checkPlan` verifies that SQLite's query plan calls them for every row that it visits.
  * 3. While the statement runs, the functions count visited rows and copied bytes, and throw `sql-deadline` at a limit.
  *
  * Bytes are an upper estimate: the size of each value that the statement uses, times the most copies that the

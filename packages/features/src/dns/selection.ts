@@ -1,5 +1,5 @@
 /**
- * Picks and orders the records of a DNS response, which may be too small for all machines. `interleave` interleaves the
+ * Picks and orders the records of a DNS response, which may be too small for all machines. `interleave` mixes the
  * regions, `stableOrder` gives each client a consistent order of machines, and `Rotation` varies the order from one
  * response to the next to spread the load.
  */

@@ -16,7 +16,7 @@ const COUNT_EVERY_MS = 10_000;
  */
 const REPORTED_FOR_MS = 300_000;
 
-/** Registers the metric. It has no sample while `count` returns undefined. */
+/** The metric has no sample while `count` returns undefined. */
 export function registerDownAppsGauge(daemon: Daemon, count: () => number | undefined): void {
   new Gauge({
     name: "patina_down_apps",
@@ -31,8 +31,8 @@ export function registerDownAppsGauge(daemon: Daemon, count: () => number | unde
 }
 
 /**
- * Returns a router's `count` function for `registerDownAppsGauge`. Counting queries every region, and a scrape must not wait
- * for the regions. Each scrape therefore gets the previous count, and starts a new count in the background.
+ * Returns a router's `count` function for `registerDownAppsGauge`. Counting queries every region, and a scrape must not
+ * wait for the regions. Each scrape therefore gets the previous count, and starts a new count in the background.
  */
 export function backgroundDownAppCounter(source: FleetSource): () => number | undefined {
   const isUnreachable = async (region: string): Promise<boolean> => source.agents.isLost(region);
@@ -41,7 +41,7 @@ export function backgroundDownAppCounter(source: FleetSource): () => number | un
   );
   // `CachedRequest` keeps this function's last result, and runs it at most once per `COUNT_EVERY_MS`.
   const latestCount = new CachedRequest(async () => {
-    // `countUnhealthy` counts the unhealthy apps, and waits up to `RECENT_MS` for the result.
+    // This waits up to `RECENT_MS` for the result.
     const { down, uncounted } = await (await loadFleetApps()).countUnhealthy(RECENT_MS);
     // If some regions could not be counted, zero would wrongly claim that no app is down.
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;

@@ -123,7 +123,7 @@ export class Eviction {
     return this.#absences.downForMs(node, now);
   }
 
-  /** Remembers which absences have a record, so that none is recorded twice. Call it after writing the `collectDueWrites` rows. */
+  /** Remembers which absences have a record, so that none is recorded twice. Call it after committing the writes. */
   noteWritten(): void {
     for (const node of this.#absences.absentSince.keys())
       if (this.#database.members.departure(node) !== undefined) this.#absences.recorded.add(node);

@@ -22,9 +22,7 @@ export class UnfinishedUndo {
     this.began = existsSync(this.#path) ? readStart(this.#path) : undefined;
   }
 
-  /**
-   * Saves the start time. A failure is only reported, because an unwritable home directory must not prevent a recovery.
-   */
+  /** A failure is only reported, because an unwritable home directory must not prevent a recovery. */
   saveStartTime(began: Hlc): void {
     try {
       makeDirectoryDurably(dirname(this.#path));

@@ -8,7 +8,8 @@ const SAMPLES_MAX = 64;
 /** With fewer samples, no percentile is computed. */
 const SAMPLES_MIN = 8;
 /**
- * The statistics are recomputed only once per this many samples, because sorting costs more than the rest of a request.
+ * After the first `SAMPLES_MIN` samples, the statistics are recomputed only once per this many samples, because sorting
+ * costs more than the rest of a request.
  */
 const SORT_EVERY = 8;
 

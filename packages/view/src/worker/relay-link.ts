@@ -25,6 +25,7 @@ export function createRelayLink(region: string, options: RelayLinkOptions): Regi
     const channel = options.connect(api, {
       ...events,
       onReply: (reply) => {
+        // A response to a request has the field `answered`.
         if ("answered" in reply && reply.relays !== true) events.onClosed("its release does not relay a region");
         else events.onReply(reply);
       },

@@ -74,7 +74,7 @@ export function compileBetween(
     hasTimestampBounds && (type === "text" || type === "any") ? "timestamptz" : type,
   );
   const [value = "", from, to] = rows.map((row) => rowSql(row, types));
-  // `rejectIfRandom` rejects a random operand, because PostgreSQL evaluates it twice and SQLite only once.
+  // PostgreSQL evaluates the operand twice and SQLite only once, so a random operand would behave differently.
   return bool(`${rejectIfRandom(value, "before BETWEEN")} BETWEEN ${from} AND ${to}`);
 }
 
@@ -97,7 +97,7 @@ export function compileInArray(operand: Expression, node: Expression, scope: Sco
   const givenArray = compile(node, scope);
   const itemType = itemTypeOf(givenArray, value);
   const array = coerce(givenArray, `${itemType}[]` as SqlType);
-  // `value` is the column of `json_each`. The unary plus removes its affinity, SQLite's preferred type for a column.
+  // In this SQL, `value` is a column of `json_each`. The unary plus removes its affinity (SQLite's preferred type).
   const item: TypedSql = { sql: "+value", type: itemType };
   const types = commonTypesOf([[value], [item]]);
   // A NULL array is replaced by `[null]`, so that the result is NULL rather than false.

@@ -108,7 +108,6 @@ export class Cursor {
     return items;
   }
 
-  /** Calls `read`, and then consumes the closing token, which must follow. */
   readThenExpect<T>(close: string, read: () => T): T {
     const inner = read();
     this.expect(close);

@@ -26,7 +26,6 @@ export class ExpressionReader implements ExpressionParser {
 
   /** Parses an expression, and stops at the first operator whose precedence is below `levelMin`. */
   read(levelMin: number = PRECEDENCE.loosest): Expression {
-    // `withinDepthLimit` limits the depth of nesting.
     return this.cursor.withinDepthLimit(() => {
       let left = readOperand(this);
       // By PostgreSQL's precedence, `1 + meta ->> 'k'` means `(1 + meta) ->> 'k'`, which is never valid. So if `left`
@@ -35,6 +34,7 @@ export class ExpressionReader implements ExpressionParser {
 
       for (let level = nextOperatorLevel(this.cursor); level >= levelMin; level = nextOperatorLevel(this.cursor)) {
         const isNegated = this.cursor.takeIf("not"); // Consumes the NOT of an operator such as NOT IN.
+        // With `level + 1`, the right side stops at an equal operator, so `a - b - c` means `(a - b) - c`.
         left = isNegated ? this.#operations.readNegated(left, level) : this.#operations.read(left, level + 1);
       }
       return left;

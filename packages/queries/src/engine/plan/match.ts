@@ -29,8 +29,8 @@ export function groupOf(match: string): string {
 }
 
 /**
- * Whether a group's values may contain invalid UTF-8. Such text reaches JavaScript with replacement characters, so the
- * group could not be looked up in SQLite again.
+ * Invalid UTF-8 reaches JavaScript as replacement characters, so a group with such values could not be looked up in
+ * SQLite again.
  */
 export function mayHaveInvalidUtf8(group: string): boolean {
   return group.includes("\ufffd");

@@ -22,8 +22,8 @@ export const CHUNK_BYTES_MAX = 64 * 2 ** 20;
 export const STORED_BYTES_MAX = CHUNK_BYTES_MAX + 1024;
 
 export function checkLimits({ chunkBytes, concurrency }: CheckpointLimits): void {
-  const isSound = Number.isInteger(chunkBytes) && chunkBytes >= 1 && chunkBytes <= CHUNK_BYTES_MAX && concurrency >= 1;
-  if (!isSound || !Number.isInteger(concurrency)) {
+  const isValid = Number.isInteger(chunkBytes) && chunkBytes >= 1 && chunkBytes <= CHUNK_BYTES_MAX && concurrency >= 1;
+  if (!isValid || !Number.isInteger(concurrency)) {
     throw new AppError(
       "config-invalid",
       `a chunk size of ${chunkBytes} bytes with a concurrency of ${concurrency} is out of bounds`,

@@ -2,7 +2,8 @@
  * Keeps a watch from going back in time after a failover. Suppose that agent A reports that a machine was deleted, and
  * then fails. Agent B has been partitioned for a minute, so its endpoint list would bring that machine back.
  *
- * A list from another agent is therefore withheld if its data is clearly older than the last accepted list:
+ * A list from another agent is therefore withheld if its data is clearly older than the last accepted list, by more
+ * than the margin `YOUNGER_BY_MS`:
  * - If the older list never changes, its agent is probably isolated, and the list stays withheld.
  * - If it does change, its agent may be the only survivor, so the list is accepted after `KEEP_NEWER_MS`.
  */
@@ -12,7 +13,7 @@ import type { Placement } from "./placement.js";
 export const KEEP_NEWER_MS = 60_000;
 
 export class OlderListFilter {
-  /** `dataAsOfMs` is the time up to which the placement's most current region had every change. */
+  /** `dataAsOfMs` is the time up to which the placement's freshest region had every change. */
   #accepted: { readonly placement: Placement; readonly url: string; readonly dataAsOfMs: number } | undefined;
   /** Set while older lists are being withheld. */
   #withheld: { readonly url: string; readonly firstListJson: string; readonly sinceMs: number } | undefined;
@@ -46,8 +47,8 @@ export class OlderListFilter {
   }
 }
 
-/** The age of the list's most current region. `sinceMs` has passed since the agent stated the ages. */
-function ageOfFreshestRegionMs({ regions }: Placement, sinceMs: number): number {
-  const ages = regions.map((region) => (isCurrent(region) ? 0 : region.ageMs + sinceMs));
+/** `elapsedMs` has passed since the agent stated the ages. A region that is neither stale nor expired counts as 0. */
+function ageOfFreshestRegionMs({ regions }: Placement, elapsedMs: number): number {
+  const ages = regions.map((region) => (isCurrent(region) ? 0 : region.ageMs + elapsedMs));
   return ages.length === 0 ? 0 : Math.min(...ages);
 }

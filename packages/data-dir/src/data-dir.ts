@@ -1,8 +1,8 @@
 /**
  * Opens and locks an agent's data directory, and manages the small files with the node's identity and its known peers.
- * If a full disk prevents updating these files, the agent keeps running and writes them later. The directory contains:
+ * If a full disk prevents a routine update, the agent keeps running and writes the file later. The directory contains:
  *
- *   node.json     the node's id, and the number of its last start
+ *   node.json     the node's id, and the boot number of its last start
  *   peers.json    the last known members, to find the cluster again when every seed is gone
  *   routers.json  the routers that a worker has discovered
  *   silent.json   the members that a worker knows for certain to be unreachable
@@ -31,7 +31,7 @@ const PEERS_FILE = "peers.json";
 export class DataDir {
   readonly path: string;
   /**
-   * The node's id and its start number, `boot`, by which peers tell a restarted agent from its previous process. The
+   * The node's id and its boot number, by which peers tell a restarted agent from its previous process. The
    * number comes from the clock, but is always above the one in `node.json`.
    */
   readonly identity: Identity;
@@ -86,7 +86,6 @@ export class DataDir {
     return first?.reason ?? this.#whyPeersUnsaved;
   }
 
-  /** Retries the files that could not be saved. */
   retryUnsavedFiles(): void {
     for (const [name, { text }] of this.#unsaved) this.#tryWriteOrDelete(name, text);
     if (this.#whyPeersUnsaved !== undefined && this.#peersText !== undefined) this.#peersFile.write(this.#peersText);
@@ -104,7 +103,7 @@ export class DataDir {
     this.#tryWriteOrDelete(JOINING_FILE, isJoining ? "" : undefined);
   }
 
-  /** Makes the next start use a number above `boot`. The cluster has seen that number, and ignores lower ones. */
+  /** Call it if the cluster has already seen the number `boot`, because the members then ignore lower numbers. */
   setNextBootAbove(boot: number): void {
     const { nodeId } = this.identity;
     this.#tryWriteOrDelete(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
@@ -112,7 +111,8 @@ export class DataDir {
 
   /**
    * Makes the next start take its number from the clock alone, after a start with a clock that was ahead. A lower
-   * number is safe, because the members have rejected the current one.
+   * number is safe, because the members have rejected the current one. Unlike a routine update, this throws if it
+   * cannot write the file.
    */
   resetBootNumber(): void {
     writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId: this.identity.nodeId, boot: 0 }));
@@ -154,7 +154,7 @@ export class DataDir {
     this.#lock.close();
   }
 
-  /** Writes a file, or deletes it if `text` is undefined. A failure is recorded for `retryUnsavedFiles`, and is not thrown. */
+  /** Deletes the file if `text` is undefined. A failure is recorded for `retryUnsavedFiles`, and is not thrown. */
   #tryWriteOrDelete(name: string, text: string | undefined): void {
     const path = join(this.path, name);
     try {

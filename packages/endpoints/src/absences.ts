@@ -30,8 +30,8 @@ export const ABSENCE_MS = {
   /** How often the total is recorded. A restart of the coordinator loses at most this much of it. */
   recordEvery: 900_000,
   /**
-   * The extra wait if no departure is recorded. Half of a region cannot tell a network partition from the loss of the
-   * other half.
+   * The extra wait before a removal if `isDeparted` is false, for example because only half of the members have lost
+   * contact. Half of a region cannot tell a network partition from the loss of the other half.
    */
   withoutDeparture: DAY_MS,
   /** How long the rows are kept after the removal. A host that returns after a weekend need not rewrite them. */
@@ -61,13 +61,13 @@ export class AbsenceTracker {
   }
 
   /**
-   * Returns the records to write. `missed` lists all hosts whose absence currently counts.
+   * `absentHosts` lists all hosts whose absence currently counts.
    *
    * Rows are dropped only if `isUndivided` confirms that there is no network partition. Otherwise the two sides would
    * drop each other's rows, and all machines would briefly be missing when the sides reconnect.
    */
   recordsToWrite<T extends AbsentHost>(
-    missed: readonly T[],
+    absentHosts: readonly T[],
     limitMs: number,
     nowMs: number,
     isUndivided: () => boolean,
@@ -75,7 +75,7 @@ export class AbsenceTracker {
     const previousTimers = this.#timers;
     this.#timers = new Map();
     const writes: [T, AbsenceRecord][] = [];
-    for (const host of missed) {
+    for (const host of absentHosts) {
       // The host's rows have already been dropped, and no restore has brought them back.
       if (host.record?.droppedIn === this.#generation) continue;
       const timer = updateTimer(host, previousTimers.get(host.id), nowMs);

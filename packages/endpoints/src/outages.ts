@@ -163,6 +163,7 @@ function summarise(group: readonly Down[]): Pick<Outage, "downMs" | "isStopped">
 function keysToDrop(oldestFirst: readonly Outage[], changed: readonly Outage[], addedCount: number): string[] {
   const surplus = oldestFirst.length + addedCount - OUTAGE_LIMITS.kept;
   if (addedCount === 0 || surplus <= 0) return [];
+  // A transaction may drop twice as many records as it may add, so a list that is over the limit shrinks back to it.
   const dropCount = Math.min(surplus, 2 * OUTAGE_LIMITS.recordsAtOnce);
   const unchanged = oldestFirst.filter(({ key }) => !changed.some((it) => it.key === key));
   return unchanged.slice(0, dropCount).map(({ key }) => key);

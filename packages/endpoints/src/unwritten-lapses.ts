@@ -31,7 +31,8 @@ export class UnwrittenLapses {
    * expiry, and the running nodes that could report one.
    *
    * If most nodes report an expiry, none counts, because the whole region would lose its healthy machines along with
-   * the failed ones. Their disks will not recover in the same second, so each node then gets another lease period.
+   * the failed ones. Their disks will not all recover in the same second, so the last few nodes would then look like
+   * separate failures. Their reports therefore count only after another lease period (`LEASE_TICKS`).
    */
   tick(reports: ReadonlyMap<string, number>, running: ReadonlySet<string>): Map<string, string[]> {
     const tick = ++this.#tick;
@@ -51,7 +52,7 @@ export class UnwrittenLapses {
   }
 }
 
-/** Whether a source is among the lapses that `UnwrittenLapses` has returned for its worker. */
+/** Whether a source is among the expired sources that `UnwrittenLapses` has returned for its worker. */
 export function isAmongLapses(source: string, unwritten: readonly string[]): boolean {
   return unwritten.includes(isSchedulerLease(source) ? SCHEDULERS : source);
 }

@@ -1,7 +1,7 @@
 /**
  * A streaming CSV parser for imports, which splits bytes into records and fields. After a quoting mistake, it reports
  * only the record's first line as invalid and continues on the next line, so an unclosed quote does not swallow the
- * following records. Its memory use is bounded by the largest record.
+ * following records. Its memory use is bounded by the limits on a record's and a line's size.
  *
  * `CsvReader` appends each chunk to its buffer, and scans one record at a time. A scan has one of three results:
  *

@@ -88,7 +88,10 @@ export class MemberStateMachine {
     return true;
   }
 
-  /** Suspects a member that did not respond to this node's probe, or confirms an existing suspicion of it. */
+  /**
+   * Handles a failed probe by this node. It suspects the member, or confirms an existing suspicion, unless the probe is
+   * outdated or this node is probably at fault itself.
+   */
   accuse(probed: Member, now: Now): void {
     const self = this.#roster.self.nodeId;
     const current = this.#roster.get(probed.nodeId)?.member;

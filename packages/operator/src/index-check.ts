@@ -20,7 +20,7 @@ export interface IndexCheck {
   readonly missing: readonly string[];
 }
 
-/** Compares a router's map with each region's own list of apps. Regions that do not answer are left out. */
+/** Compares a router's index with each region's own list of apps. Regions that do not answer are left out. */
 export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<IndexCheck> {
   const regionEntries = new Set<string>();
   const answered = new Set<string>();
@@ -68,6 +68,7 @@ async function listRegionApps(agents: readonly FleetAgent[]): Promise<Answer<typ
  */
 export async function persistentIndexErrors(fleet: Fleet, router: PatinaClient, withinMs: number): Promise<IndexCheck> {
   const check = (): Promise<IndexCheck> => checkIndex(fleet, router);
+  // The check is repeated until the time is up, unless `isCertain` ends it early because no error remains.
   return persistentFindings({ check, intersect: commonErrors, isCertain: isIndexCorrect }, withinMs);
 }
 

@@ -42,8 +42,8 @@ export class LateWorkers {
   }
 
   /**
-   * Returns the late workers among those of `machines`, and the largest lag. `columns` are the columns that hold a
-   * worker name.
+   * Returns the late workers among those of `machines`, and the age of the most outdated worker's rows. `columns` are
+   * the columns that hold a worker name.
    */
   of(machines: readonly MachineRow[], columns: readonly string[]): { workers: string[]; ageMs: number } {
     const workers = [...this.#completeUntilMs.keys()]

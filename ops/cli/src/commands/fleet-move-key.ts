@@ -1,6 +1,9 @@
 /**
  * Chooses the key with which `patina fleet move-store` signs or encrypts the checkpoints in the new store. The first
  * run may choose any key. If the command is interrupted and run again, it must keep that choice.
+ *
+ * A key here is a whole key file (`KeyRing`). Rotation gives the file a new version, which `isSameKey` still regards
+ * as the same key.
  */
 import { AppError } from "@patina/base";
 import type { KeyRing } from "@patina/checkpoint";
@@ -30,7 +33,7 @@ export async function chooseKeyForMove(request: KeyRequest, move: Move): Promise
   const key = requestedKey ?? defaultKey;
   if (isRepeatedRun && !isSameKey(key, defaultKey)) throw choiceIsFinal(newStore, defaultKey);
 
-  if (request.kind === "file") return key;
+  if (request.kind === "file") return key; // The operator has named a key file, so use exactly that version.
   // If the fleet keeps its key, use the current version, which may have been rotated since an earlier run saved it.
   return isSameKey(key, currentKey) ? currentKey : key;
 }

@@ -47,7 +47,7 @@ async function clusterBehindTunnel(api: string, timeoutMs: number): Promise<Clus
   }
 }
 
-/** Routes all later requests for the responding agent through `api`, and lists that agent first. */
+/** Routes all later requests for the entry agent through `api`, and lists that agent first. */
 export function routeEntryAgentVia(cluster: Cluster, api: string): Cluster {
   const { meta } = must(cluster.self, "the agent that has answered");
   reachThrough(meta.api, api);

@@ -22,9 +22,9 @@ export interface TemporaryRestoreOptions {
   readonly chain: readonly Manifest[];
   /** The temporary directory's name begins with this path, so its file system needs room for a copy. */
   readonly prefix: string;
-  /** Decompresses in the calling thread instead of Node's thread pool. */
+  /** Set if the caller is a worker thread. The data is then decompressed there, instead of in Node's thread pool. */
   readonly isInWorker?: boolean;
-  /** Hashes every row, even if that was already done when the checkpoint was taken. */
+  /** Set for a test restore, which hashes every row, even if that was already done when the checkpoint was taken. */
   readonly isTest?: boolean;
   readonly onProgress?: OnProgress | undefined;
 }

@@ -94,7 +94,7 @@ export class AuditRounds {
     }
   }
 
-  /** Completes a round. Returns false if `discardRemaining` was called while its request was in flight. */
+  /** Returns false if `discardRemaining` was called while the round's request was in flight. */
   tryCompleteRound(): boolean {
     this.#underWay = undefined;
     if (!this.hasRounds) return false;
@@ -108,9 +108,7 @@ export class AuditRounds {
     this.#underWay = undefined;
   }
 
-  /**
-   * Discards the remaining rounds when the publisher changes, because the earlier differences are no longer meaningful.
-   */
+  /** Call it when the publisher changes, because the differences found earlier are no longer meaningful. */
   discardRemaining(): void {
     this.#rounds = [];
   }

@@ -53,8 +53,8 @@ async function highestCheckpointGeneration(
 }
 
 /**
- * Returns the current generation if it is newer than `knownGeneration`, which tells an agent that its cluster was
- * restored. Throws `checkpoint-damaged` if neither the generation's record nor its checkpoint can be read.
+ * A generation that is newer than `knownGeneration` tells an agent that its cluster was restored. Throws
+ * `checkpoint-damaged` if neither the generation's record nor its checkpoint can be read.
  */
 export async function currentGenerationIfNewer(
   objects: ObjectStore,

@@ -81,7 +81,7 @@ export class DiskWatch {
     const { dataDir, database, onFatal } = this.#options;
     const needsRestart = database.disk.trouble === "doubtful";
     this.#passedProbes = needsRestart ? this.#passedProbes + 1 : 0;
-    dataDir.retryUnsavedFiles(); // Retries any files that could not be saved.
+    dataDir.retryUnsavedFiles();
     database.resume(); // Resumes writes only if the disk was merely full.
     if (this.#passedProbes === PROBES_BEFORE_RESTART) onFatal(recoveredError(dataDir.path));
   }

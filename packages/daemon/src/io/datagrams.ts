@@ -80,7 +80,7 @@ export class Datagrams {
     this.#sealer?.replaceKeys(keyring);
   }
 
-  /** Rejects all further datagrams of these revoked members. */
+  /** Has no effect in a plaintext cluster, whose datagrams are not authenticated. */
   blockRevokedMembers(nodes: readonly string[]): void {
     this.#sealer?.setRevoked(nodes);
   }

@@ -1,7 +1,8 @@
 /**
  * Defines the layout of an agent's SQLite file, and the `Table` description from which SQL statements are built. In the
  * list below, `machines` stands for any user table. An origin is a writer, and a version is one of its transactions.
- * A row's timestamp names both, after its epoch (how often the worker that owns it has changed) and its time (`hlc`).
+ * A row's timestamp has four fields: its epoch (how often the worker that owns it has changed), and the time (`hlc`),
+ * origin and version of its last write.
  *
  *   machines                  a view with exactly the user's columns, for all readers, including the sqlite3 shell
  *   _patina_rows_machines     the rows: the user's columns, the timestamp (epoch, hlc, origin, version) and a hash
@@ -114,7 +115,7 @@ export function dropMeta(db: Database, key: string): void {
   DROP_META.on(db).run(key);
 }
 
-/** Makes a dummy write to force a sync. SQLite syncs the write-ahead log only for a commit that has written to it. */
+/** SQLite syncs the write-ahead log only for a commit that has written to it. */
 export function writeToForceSync(db: Database): void {
   writeMeta(db, "syncs", String(Number(readMeta(db, "syncs") ?? 0) + 1));
 }

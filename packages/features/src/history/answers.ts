@@ -45,9 +45,9 @@ export async function machinesAt(
   atMs: number,
 ): Promise<PastMachines> {
   const slices = new Slices();
-  // `present` lists the current machines, with each machine's state in `to`.
-  const present = journal.currentMachines(app, MACHINES_MAX + 1);
-  const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
+  // Each machine's current state is in its field `to`.
+  const currentMachines = journal.currentMachines(app, MACHINES_MAX + 1);
+  const states = new Map(currentMachines.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
   // Undo the changes, newest first, by restoring the state before each change (`from`). A state of null means that the
   // machine did not exist. Other work can run between two pages of changes.
   let end = AFTER_ALL_CHANGES;
@@ -64,7 +64,7 @@ export async function machinesAt(
     return { at: iso(atMs), complete: false, machines: [], regions: [], missing, more: false };
   }
   const existing = [...states.values()].flatMap(({ id, state }) => (state === null ? [] : [{ region, id, ...state }]));
-  const more = Math.max(present.length, existing.length) > MACHINES_MAX;
+  const more = Math.max(currentMachines.length, existing.length) > MACHINES_MAX;
   const machines = existing.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MACHINES_MAX);
   return {
     at: iso(atMs),

@@ -11,16 +11,20 @@ export interface LiveQueriesLimits {
    * already has its share is rejected.
    */
   readonly queriesMax: number;
-  /** The most rows of one query, and of all queries together. A query that exceeds either limit fails. */
+  /** The most rows of one query. A query with more fails. */
   readonly rowsMax: number;
+  /**
+   * The most rows of all queries together. At the limit, a growing query fails if it exceeds its fair share. Otherwise,
+   * other callers' queries are closed to make room.
+   */
   readonly rowsTotalMax: number;
   /** The largest result of one query. A larger result makes the query fail. */
   readonly resultBytesMax: number;
-  /** The total size of the rows, SQL texts and parameters of all queries. A query that exceeds it fails. */
+  /** The total size of the rows, SQL texts and parameters of all queries. It is enforced like `rowsTotalMax`. */
   readonly bytesTotalMax: number;
   /**
-   * The total size of the queries without clients, whose rows are only in the journal. Beyond it, the oldest are
-   * closed.
+   * The total size of the queries without clients, whose rows are only in the journal, the file from which clients
+   * resume. Beyond it, the oldest are closed.
    */
   readonly restingBytesMax: number;
   /**

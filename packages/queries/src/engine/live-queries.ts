@@ -86,7 +86,7 @@ export class LiveQueries {
     this.#context = {
       ...options,
       index: new QueryIndex(db), // Finds the queries that a changed row may affect.
-      collecting: new Set(), // The queries that are in a whole run.
+      collecting: new Set(), // The queries in a whole run, which collect changed keys to apply afterwards.
       totals: this.#capacity.totals, // The memory usage of all queries together.
       deadline,
       inOneSnapshot: schemaCheckingTransaction(db, () => this.onNewSchema()),
@@ -106,7 +106,6 @@ export class LiveQueries {
     return false;
   }
 
-  /** True if a new query might reach one of the limits that all queries share. */
   get isNearSharedLimits(): boolean {
     return this.#capacity.isCrowded;
   }
@@ -220,7 +219,10 @@ export class LiveQueries {
     if (query?.isCurrent === true) query.requestWholeRun();
   }
 
-  /** Stops updating a query that has no clients. Its rows stay in the journal until the next `join`. */
+  /**
+   * Stops updating a query that has no clients. If the journal has the query's rows, they stay there for the next
+   * `join`. Otherwise, the query is closed.
+   */
   makeDormant(id: string): void {
     const query = this.#queries.get(id);
     if (query === undefined || query.isDormant) return;
@@ -280,7 +282,6 @@ export class LiveQueries {
    * whole run that produced the changes, and is omitted after an update by key.
    */
   #storeAndSend(queries: readonly LiveQuery[], run?: number): void {
-    // `take` removes and returns the changes that a result has accumulated.
     const pending = queries
       .map(({ id, number, result }) => ({ id, number, changes: result.takePendingChanges() }))
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));

@@ -6,7 +6,7 @@
  * 2. The client's stream fetches the current rows from the thread, in chunks.
  * 3. The daemon reports every changed row to `onChanged`. The thread answers with the change lines of each affected
  *    query, which are queued for all of that query's clients.
- * 4. If a client has asked for them, its lines are followed by a _mark_, a line that says that its rows are consistent.
+ * 4. A client may also ask for _marks_. A mark is a line that follows its changes once its rows are consistent.
  */
 import { AppError, type ChangedRow, FairShares } from "@patina/base";
 import { assertShortSql } from "@patina/database/threads";
@@ -159,7 +159,7 @@ export class LiveQueriesHost {
   }
 
   /**
-   * At the limit, disconnects a client of the caller that has the most. Throws `too-many` if the new caller
+   * At the limit, evicts a client of the caller that has the most. Throws `too-many` if the new caller
    * already has its fair share.
    */
   #evictClientIfFull(caller: string): void {
@@ -181,8 +181,8 @@ export class LiveQueriesHost {
     const { id, hash, lines: head, hasRows } = joined;
     const queryClients = this.#clientsByQuery.get(id) ?? new Set();
     const client: LiveClient = new LiveClient(this.#config, {
-      head,
-      hasBareErrors: options.isCorrosion === true,
+      head, // The lines to send first.
+      hasBareErrors: options.isCorrosion === true, // Corrosion's clients cannot parse an error's `code` and `hint`.
       isMarked: options.isMarked === true,
       fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
       onGone: () => {

@@ -24,7 +24,7 @@ export class TtlReports {
   readonly #boot = bootId() ?? "";
   readonly #reports: Map<string, Report>;
   readonly #say: Say;
-  /** Set for as long as there are unsaved changes. */
+  /** Set from a change until the next attempt to save it. */
   #saveTimer: NodeJS.Timeout | undefined;
   /** Whether the last save failed, so that a series of failures is logged only once. */
   #hasFailed = false;
@@ -65,7 +65,7 @@ export class TtlReports {
     for (const key of this.#reports.keys()) if (isGone(key) && this.#reports.delete(key)) this.#saveSoon();
   }
 
-  /** Writes what is not yet on disk. */
+  /** Writes the file if anything has changed since the last attempt. A failed write waits for the next change. */
   save(): void {
     if (this.#saveTimer === undefined) return;
     clearTimeout(this.#saveTimer);

@@ -57,7 +57,9 @@ export function nameServices(context: ContainerContext): NamedService[] {
 }
 
 /**
- * Chooses the main service's port: `patina.port`, or else the lowest port without a name of its own.
+ * Chooses the main service's port: `patina.port`, or else preferably the lowest port without a name of its own.
+ * Returns undefined for a service without a port. Returns `all-ignored` if labels exclude every usable port, in which
+ * case the container gets no main service.
  */
 function chooseMainPort(
   { container, labels, settings, say }: ContainerContext,

@@ -30,18 +30,15 @@ export const ANY_NAME = "~any";
 export const HEALTH_STATUSES = [200, 429, 503];
 
 /**
- * Whether a name can be used in a request path. Consul normalises paths, even encoded ones, and rejects unprintable
- * characters, so ids such as `http://a` or `..` cannot.
+ * Consul normalises paths, even encoded ones, and rejects unprintable characters. Ids such as `http://a` or `..` are
+ * therefore unusable.
  */
 export function isUsableInUrlPath(name: string): boolean {
   // The pattern matches an empty, `.` or `..` segment, and any control or separator character other than a space.
   return !/(^|\/)(\/|\.\.?(\/|$))|(?! )[\p{C}\p{Z}]/u.test(name);
 }
 
-/**
- * Returns the path for a service's health. If the token may not read the service, this route returns 403, whereas lists
- * just omit it.
- */
+/** If the token may not read the service, this route returns 403, whereas lists just omit the service. */
 export function healthPathForName(name: string): string {
   return `/v1/agent/health/service/name/${encodeURIComponent(name)}`;
 }
@@ -74,8 +71,8 @@ export class ConsulApi {
   }
 
   /**
-   * Sends a GET request, or a POST request if there is a `question` for its body. It returns a response of any status,
-   * and otherwise throws like `read`.
+   * Sends a GET request, or a POST request if there is a `question` for its body. Returns the response, whatever its
+   * status. Throws `consul-unreachable` if no complete response arrives, and `config-invalid` for unusable settings.
    */
   async ask(path: string, question?: object): Promise<Reply> {
     const { url, socketPath } = this.#settings;
@@ -113,7 +110,7 @@ export class ConsulApi {
       // Unlike `parse`, `validate` does not collect an error for each wrong value.
       if (z.validate(shape, document)) return shape.parse(document);
     } catch (thrown) {
-      // `assertJsonWithinLimits` throws an `AppError` for a response that is too big to parse. Invalid JSON falls through.
+      // An `AppError` means that the response is too big to parse. Invalid JSON falls through.
       if (thrown instanceof AppError) throw this.#unreachable(thrown.message);
     }
     throw this.#unreachable("its answer is not Consul's");

@@ -27,8 +27,8 @@ export interface Security {
 /** No valid file is larger. */
 const FILE_BYTES_MAX = 1 << 20;
 /**
- * Mode bits that the file of a secret must not have: writing by the group, and any access by others. The group may read,
- * because service managers pass secrets that way.
+ * Mode bits that the file of a secret must not have: writing by the group, and any access by others. The group may
+ * read, because service managers pass secrets that way.
  */
 const FORBIDDEN_MODE = 0o027;
 

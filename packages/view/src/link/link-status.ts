@@ -21,7 +21,7 @@ export abstract class LinkStatus<Part> {
     return this.outages.current?.reason;
   }
 
-  /** Whether the agents are timing out, rather than refusing connections. A request would then fail only slowly. */
+  /** While the agents are timing out, a request fails only slowly. If they refuse connections, it fails at once. */
   get isTimingOut(): boolean {
     return this.outages.current?.kind === "timed-out";
   }
@@ -31,7 +31,6 @@ export abstract class LinkStatus<Part> {
     return this.outages.contactWatch?.verdict;
   }
 
-  /** How long contact with the region has been unbroken. */
   get unbrokenContactMs(): number {
     return this.outages.contactWatch?.unbrokenContactMs(this.options.clock.monotonicMs()) ?? 0;
   }
@@ -41,12 +40,12 @@ export abstract class LinkStatus<Part> {
     return this.outages.contactWatch?.isMinority === true;
   }
 
-  /** Whether the primary is still catching up with its cluster. Unlike a stale primary, it may lack even old rows. */
+  /** Unlike a stale primary, a primary that is still catching up with its cluster may lack even old rows. */
   get isPrimaryCatchingUp(): boolean {
     return this.peers.primary?.isBehind === true;
   }
 
-  /** Whether the routers' index may lack some of this region's apps, because the region is silent or lagging. */
+  /** Whether the routers' index may lack some of this region's apps, because the region is timing out or lagging. */
   get isIndexUnreliable(): boolean {
     const isPrimaryStale = this.staleness.sinceMs !== undefined;
     const reportsLaggingMember = this.peers.primary?.isUneven === true;
@@ -83,7 +82,10 @@ export abstract class LinkStatus<Part> {
     return this.outages.current.kind === "refused" && requestedAtMs > this.outages.current.atMs;
   }
 
-  /** Returns why the app's changes have stopped arriving, or undefined. A failover gets `failAfterMs` to finish. */
+  /**
+   * Returns why one app's changes have stopped arriving, or undefined. Unlike `staleness`, this concerns the link's
+   * cache rather than the primary's replica. A failover gets `failAfterMs` to finish.
+   */
   whyStale({ failure, staleSinceMs }: Readonly<MirrorEntry<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.options.config.failAfterMs;
     return this.failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);

@@ -19,7 +19,6 @@ import { compileWithQuery } from "./with-queries.js";
 const NO_LIMIT = -1;
 
 export function compileQuery(query: Query, outer: Scope): Relation {
-  // `withinComplexityLimits` enforces the limits on a statement's nesting and size.
   return withinComplexityLimits(outer, () => {
     const visibleWithQueries = new Map(outer.named);
     // `isFilter` is true inside a WHERE or ON condition. Reset it, so that a subquery does not inherit it.
@@ -34,7 +33,7 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     return {
       columns: relation.columns,
       // SQLite may inline a subquery, and then evaluates the subquery's `random()` at every use. A LIMIT prevents the
-      // inlining, so `preventInliningIfRandom` adds a dummy LIMIT if the query calls `random()` and has no LIMIT of its own.
+      // inlining, so a query that calls `random()` and has no LIMIT of its own gets a dummy LIMIT.
       sql: (types) =>
         withClause +
         (limitClause === "" ? preventInliningIfRandom(relation.sql(types)) : relation.sql(types) + limitClause),

@@ -1,8 +1,8 @@
 /**
  * The retry policy of one stream (a watch or a live query): which agent to try next, how long to wait, and when to give
- * up. `streams.ts` reports the outcome of each connection here. A round tries each agent once, and rounds repeat with
- * exponential backoff. The stream gives up only if every agent has rejected it, which means an error that retrying will
- * not fix, such as an invalid token.
+ * up. `streams.ts` reports the outcome of each connection here. A round tries each agent once, and the pause between
+ * attempts grows exponentially. The stream gives up only if every agent has rejected it, which means an error that
+ * retrying will not fix, such as an invalid token.
  */
 import type { Agents } from "./agents.js";
 import { isDenial, isSetUpWrongly, moreInformative, noAgent } from "./failure.js";

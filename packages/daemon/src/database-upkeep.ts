@@ -35,9 +35,9 @@ export class DatabaseUpkeep {
       cursor = next;
       if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
       for (const conflict of outcome.conflicts) this.#emit(conflict);
-      // Let other work run between batches.
       await slices.yieldToRequests();
     } while (cursor !== undefined && !this.#isStopped);
+    // After `stop`, the database may be closed, so the remaining changes cannot be counted.
     return { applied, remaining: this.#isStopped ? 0 : this.#database.quarantinedCount() };
   }
 

@@ -14,7 +14,7 @@ export interface HistoryChange {
   readonly at: string;
   readonly region: string;
   readonly id: string;
-  /** The new state, `moved` or `removed`. */
+  /** The new state (`added` if that is empty), `removed`, or `moved` if only the worker or address has changed. */
   readonly change: string;
   /** `from` is null for a new machine, and `to` is null for a deleted one. */
   readonly from: MachineState | null;
@@ -50,7 +50,7 @@ export interface PastMachines extends HistoryEnd {
   readonly machines: readonly (MachineState & { readonly region: string; readonly id: string })[];
 }
 
-/** Returns the value of `HistoryChange.change`. If the new state is empty, the change is called `added`. */
+/** Returns the value of `HistoryChange.change`. */
 export function changeBetween(from: MachineState | null, to: MachineState | null): string {
   if (to === null) return "removed";
   return from?.state === to.state ? "moved" : to.state || "added";

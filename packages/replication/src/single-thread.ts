@@ -117,6 +117,7 @@ export class SingleThread {
           return [effect];
         case "wake":
           return [{ ...effect, timer: { kind: "membership", timer: effect.timer } }];
+        // These two need no handling by the agent, and are only reported to the caller.
         case "refused":
         case "outlived":
           return [{ kind: "event", event: effect }];

@@ -3,7 +3,8 @@
  * connection is flapping. Its rows may then list machines that have already stopped. Such a worker is "unconfirmed",
  * and endpoint lists prefer the machines of other workers.
  *
- * This class gathers the facts about each peer, has `UnconfirmedWorkerDetector` evaluate them, and passes the result on to lookups.
+ * This class gathers the facts about each peer, has `UnconfirmedWorkerDetector` evaluate them, and passes the result on
+ * to lookups.
  */
 import { UnconfirmedWorkerDetector, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
@@ -35,14 +36,14 @@ export class UnconfirmedWorkers {
       const worker = node === nodeId ? undefined : names.get(node);
       return worker === undefined ? [] : [{ node, worker, state, boot, isLate: freshness.late.has(node) }];
     });
-    // This agent's own state. It is cut off while it can reach less than half of its region.
-    const reader = {
+    // This agent is cut off while it can reach less than half of its region.
+    const ownState = {
       worker: database.owners.self.worker,
       isCurrent: hasSynced && freshness.staleSinceMs === undefined,
       isCutOff: this.#workers.cutOffSinceMs !== undefined,
       hasCaughtUpWith: (node: string, untilMs: number) => this.#daemon.hasCaughtUpWith(node, untilMs),
     };
-    const unconfirmed = this.#confirmation.evaluate(peers, reader, this.#daemon.now().monotonicMs);
+    const unconfirmed = this.#confirmation.evaluate(peers, ownState, this.#daemon.now().monotonicMs);
     if (this.#availability.noteUnconfirmed(unconfirmed))
       log.info({ unconfirmed: Object.fromEntries<Unconfirmed>(unconfirmed) }, "the unconfirmed workers have changed");
   }

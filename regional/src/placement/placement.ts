@@ -26,7 +26,7 @@ export interface PlacementRequest {
 export interface PlacementFinderOptions extends KnownRegionsOptions, PlacementContext {
   /** Reads an app's state (`part`) from this worker's replica. */
   readonly parts: Pick<RegionAppStates, "replyOf" | "hasSynced">;
-  /** Supplies the connection to a router (`link`), this region's apps (`own`), and its outage status (`ownOutageLabels`). */
+  /** Supplies the connection to a router (`link`), this region's apps, and this region's outage status. */
   readonly source: Pick<WorkerSource, "link" | "ownRegionState" | "ownOutageLabels" | "whyNoRouter">;
   /** Whether this region is known to be the only one, in a fleet without routers. */
   readonly isWholeFleet: () => boolean;
@@ -132,8 +132,9 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // The app is unlikely to run in further regions if a router's last list of its regions was complete. The cache says
-    // so with `hasPartialMap` until it notices the outage, and then (or without routers) with `expectsNoOtherRegion`.
+    // If a router last said that `web` runs only in iad and fra, `web` is unlikely to run elsewhere. At first, the
+    // cache shows this as `hasPartialMap: false`. Once the cache notices that the routers are down, or if there are no
+    // routers, it sets `expectsNoOtherRegion` instead.
     const knowsAllRegionsOfApp = cachedApp?.hasPartialMap === false;
     const expectsNoOtherRegion = knowsAllRegionsOfApp || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];

@@ -45,8 +45,8 @@ export function addStatus(program: Command): void {
 async function status(options: StatusFlags): Promise<void> {
   const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await loadFleetForReading(options));
   const rootCauses = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
-  // Each root cause contains the findings for its effects, and `flattenFindings` flattens them into one list. The text
-  // output shows only root causes. The exit status, and `problems` and `warnings` in the JSON, also cover the effects.
+  // Each root cause contains the findings for its effects. The text output shows only root causes. The exit status,
+  // and `problems` and `warnings` in the JSON, also cover the effects.
   const causesAndEffects = flattenFindings(rootCauses);
   const clusters = statuses.map(({ figures }) => clusterJson(figures, rootCauses, causesAndEffects));
   print(options.output, clusters, () => {

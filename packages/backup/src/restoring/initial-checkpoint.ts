@@ -22,7 +22,7 @@ import type { StartOptions } from "./start-options.js";
  *
  * The first branch becomes the database, and the others are merged into it. If the generation's initial checkpoint is
  * one of the branches, it must be first, and come with the generation's record. Only then is the database set up to
- * reject the writes that the operator's restore has reverted.
+ * reject the writes that the rollback has reverted.
  */
 export function initialCheckpointFirst(
   branches: Branches,
@@ -38,14 +38,15 @@ export function initialCheckpointFirst(
  * missing or damaged. There is no fallback, because all members must start from the same state.
  */
 export async function rebuildFromInitialCheckpoint(
-  begin: Omit<RebuildDataDirOptions, "branches"> & Pick<StartOptions, "cluster">,
+  options: Omit<RebuildDataDirOptions, "branches"> & Pick<StartOptions, "cluster">,
   id: string,
 ): Promise<void> {
-  const { objects, cluster } = begin;
+  const { objects, cluster } = options;
+  // Both calls of `throwIfDataLoss` always throw, because their lists of losses are not empty.
   if ((await objects.head(manifestKey(cluster, id))) === undefined)
     throwIfDataLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
   try {
-    await rebuildDataDir({ ...begin, branches: [await readChain(objects, cluster, id)] });
+    await rebuildDataDir({ ...options, branches: [await readChain(objects, cluster, id)] });
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
     throwIfDataLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);

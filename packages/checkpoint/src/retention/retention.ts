@@ -85,8 +85,8 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
  */
 function keepNewest(newestFirst: readonly StoredCheckpoint[], keep: Keep): void {
   for (const level of LEVELS) {
-    const longer = LEVELS.slice(0, LEVELS.indexOf(level) + 1);
-    keep(newestFirst.find((it) => longer.includes(it.level))?.id, `the newest ${level} or longer`);
+    const sameOrLongerLevels = LEVELS.slice(0, LEVELS.indexOf(level) + 1);
+    keep(newestFirst.find((it) => sameOrLongerLevels.includes(it.level))?.id, `the newest ${level} or longer`);
   }
 }
 

@@ -33,7 +33,10 @@ interface Transfer {
   readonly signed: KeptTokens[number]["signed"];
 }
 
-/** Returns the row that transfers a token. Throws `bad-request` if it would not stay valid for as long as before. */
+/**
+ * Returns the row that transfers a token. Throws `bad-request` if the token would still depend on the revoked issuer,
+ * or would not stay valid for as long as before.
+ */
 export function transferRow(token: StoredToken, transfer: Transfer, rules: TokenRules): RowWrite {
   const { revokedId, callerIds } = transfer;
   const origin = originAfterTransfer(token, transfer, rules);
@@ -41,7 +44,6 @@ export function transferRow(token: StoredToken, transfer: Transfer, rules: Token
   const after = checkToken({ ...token, origin }, rules);
   const { ids: requiredCredentials } = after; // Revoking any of these would invalidate the transferred token.
   const dependsOnRevoked = requiredCredentials.includes(revokedId);
-  // `problemIgnoringExpiry` returns any reason, other than its expiry, why the token is invalid.
   const isAsValidAsBefore = (): boolean =>
     after.endMs >= before.endMs && after.problemIgnoringExpiry() === before.problemIgnoringExpiry();
   if (!dependsOnRevoked && isAsValidAsBefore()) return originRow(token.id, origin);

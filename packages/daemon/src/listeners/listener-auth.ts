@@ -27,8 +27,8 @@ export interface ListenerAccess {
   /** The permission of callers without a credential. If it is undefined, `anonymousRight` chooses the default. */
   readonly anonymous?: Level | "none" | undefined;
   /**
-   * Whether the listener inherits `api.anonymous` even if it listens at another IP address than the API. This preserves
-   * the released behaviour of the `[corrosion]` section.
+   * Whether the listener inherits `api.anonymous` even if it listens at another IP address than the API. If other hosts
+   * can reach that address, it inherits at most `read`. The `[corrosion]` section sets this for backward compatibility.
    */
   readonly inheritsAnywhere?: boolean;
   /**
@@ -109,13 +109,13 @@ export class ListenerAuth {
       : { anonymous: this.anonymous };
     // A listener with a fixed token is "strict": it requires a credential even if `api.access` is not enforced.
     const isStrict = this.#fixedTokenHash !== undefined;
-    const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
-    if (!isStrict) return lease;
+    const result = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
+    if (!isStrict) return result;
 
     // If `api.access` is not enforced, the guard has admitted even a caller without the permission. Reject that caller.
-    const { caller } = lease;
+    const { caller } = result;
     const hasAnyPermission = caller.level !== undefined;
-    if (hasAnyPermission && mayCall(caller, requestedAccess)) return lease;
+    if (hasAnyPermission && mayCall(caller, requestedAccess)) return result;
     const code = refusalCode(caller, request.authorization);
     this.#parts.onRefused(code);
     throw new AppError(code, `this request needs a token with the ${requestedAccess.right} permission`, {

@@ -17,7 +17,7 @@ export class SocketBacklog {
     this.#receivedCount++;
   }
 
-  /** Runs `work` after an iteration of the event loop in which no datagram has arrived. */
+  /** Runs `work` after an iteration of the event loop in which no datagram has arrived, or at the limit above. */
   whenEmpty(work: () => void, iterationsLeft = DRAIN_TURNS_MAX): void {
     const countBefore = this.#receivedCount;
     setImmediate(() => {

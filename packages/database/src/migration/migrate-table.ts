@@ -3,6 +3,7 @@
  *
  * - A new column is added. That costs nothing per row, because SQLite stores a default only when the row is written.
  * - A removed column is hidden: it gets a reserved name and keeps its values, so a later schema can bring it back.
+ *   If the column has a CHECK, its values are kept in the side table described next.
  * - A redefined column is dropped and added again. Its values are first "moved out" to a side table (`unknownData`),
  *   and the caller, `migrate`, moves back those that fit the new definition.
  */

@@ -23,7 +23,10 @@ export interface NewValues {
   readonly todo: PendingRow["todo"];
 }
 
-/** Returns undefined if there is nothing to write. It may already put the values into the table. */
+/**
+ * Returns the row's new values, or undefined if they equal the stored ones. `evenIfUnchanged` returns equal values too,
+ * for a row that only needs a new timestamp. If SQLite may convert a value, this function already writes to the table.
+ */
 export function stageValues(
   origins: Origins,
   { write, rows, key, keyBytes }: Target,

@@ -1,7 +1,6 @@
 /**
  * The fast path of the Consul listener. It serves plain lookups of one service, such as `/v1/health/service/web`, from
- * cached text without going through the HTTP framework. Requests that block, fail or are unusual are left to the normal
- * routes.
+ * cached text without going through the HTTP framework. Blocking or unusual requests are left to the normal routes.
  */
 import type { DirectAnswer } from "@patina/api";
 import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";
@@ -44,7 +43,7 @@ export class DirectAnswers {
   /** Returns the response, or undefined if the request needs the normal routes. Throws what those routes would. */
   answer(url: string): DirectAnswer | undefined {
     const parsed = this.#parsedRequests.get(url) ?? this.#parse(url);
-    // `subscribeAndCatchUp` subscribes to the service. It returns a promise if data must be awaited, which the fast path cannot do.
+    // `subscribeAndCatchUp` returns a promise if data must be awaited, which the fast path cannot do.
     if (parsed === undefined || this.#api.subscribeAndCatchUp(parsed.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
     const { text, bytes, index } = answers.current(parsed.question);

@@ -43,6 +43,7 @@ export class FleetDir {
     return !existsSync(join(this.dir, "fleet.json"));
   }
 
+  /** The directory of the operator's own certificates. */
   get operator(): string {
     return join(this.dir, "operator");
   }
@@ -159,7 +160,6 @@ export class FleetDir {
     return openAuthorityDir(this.authorityDir(cluster));
   }
 
-  /** Returns a cluster's trusted CA certificates, as PEM. */
   trustedCaPem(cluster: string): string {
     return readFileSync(join(this.authorityDir(cluster), "ca.crt"), "utf8");
   }
@@ -186,7 +186,7 @@ export class FleetDir {
     return existsSync(cert) ? memberNameOf(readCertificate(readFileSync(cert, "utf8"), cert))?.node : undefined;
   }
 
-  /** Deletes the host's certificate and key. A host that is later added under this name becomes a new node. */
+  /** A host that is later added under this name becomes a new node. */
   deleteHostCredentials(machine: FleetHost): void {
     removeDurably(this.memberDir(machine));
   }

@@ -61,8 +61,8 @@ function presentKeys(document: object, keys: readonly string[]): string[] {
 
 function servicesOf(documents: readonly unknown[], dialect: Dialect): Definitions {
   const results = documents.map((it) => readService(it, dialect));
-  const problems = results.flatMap(({ service, unfollowed }) =>
-    unfollowed.map((text) => `service ${service.id}: ${text}`),
+  const problems = results.flatMap(({ service, unfollowed: ignoredValueWarnings }) =>
+    ignoredValueWarnings.map((text) => `service ${service.id}: ${text}`),
   );
   return { services: results.map(({ service }) => service), checks: [], problems };
 }
@@ -76,9 +76,9 @@ function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> 
   const problems: string[] = [];
   for (const [at, document] of documents.entries()) {
     try {
-      const { unfollowed, ...check } = readSeparateCheck(document, "consul-file");
+      const { unfollowed: ignoredValueWarnings, ...check } = readSeparateCheck(document, "consul-file");
       checks.push(check);
-      problems.push(...unfollowed.map((text) => `check ${check.check.id}: ${text}`));
+      problems.push(...ignoredValueWarnings.map((text) => `check ${check.check.id}: ${text}`));
     } catch (thrown) {
       if (!(thrown instanceof UnsupportedCheck))
         throw new Error(`check ${at + 1} outside a service: ${messageOf(thrown)}`, { cause: thrown });
@@ -89,10 +89,10 @@ function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> 
 }
 
 /**
- * Combines the definitions of all files, which are keyed by path. `takesReports` says whether the Consul API is served,
- * which TTL checks need for their updates.
+ * Combines the definitions of all files, which are keyed by path. TTL checks receive their updates through the Consul
+ * API, so without `servesConsulApi`, each TTL check is reported as a problem.
  */
-export function mergeDefinitions(files: ReadonlyMap<string, Definitions>, takesReports: boolean): Definitions {
+export function mergeDefinitions(files: ReadonlyMap<string, Definitions>, servesConsulApi: boolean): Definitions {
   const services = new Map<string, Service>();
   const checks = new Map<string, SeparateCheck>();
   const problems: string[] = [];
@@ -110,7 +110,7 @@ export function mergeDefinitions(files: ReadonlyMap<string, Definitions>, takesR
       else if (it.serviceId === "" || serviceIds.has(it.serviceId)) checks.set(it.check.id, it);
       else say(`check ${it.check.id} does not run: no file has the service ${it.serviceId}`);
     }
-    if (takesReports) continue;
+    if (servesConsulApi) continue;
     const fileChecks = [...file.services.flatMap((it) => it.checks), ...file.checks.map(({ check }) => check)];
     for (const { id } of fileChecks.filter(({ kind }) => kind === "ttl"))
       say(`nothing can report to the TTL check ${id}: add --consul`);

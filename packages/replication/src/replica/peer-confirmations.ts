@@ -52,6 +52,7 @@ export class PeerConfirmations {
     this.#awaitedPeers.delete(peer);
   }
 
+  /** Called if a peer disconnects while writes are still waiting. The peer must confirm again when it reconnects. */
   revoke(peer: NodeId): void {
     this.#confirmedPeers.delete(peer);
   }

@@ -5,7 +5,7 @@
  * - If the peer is behind, this member replies with its own report, unless the peer's report was itself a reply.
  * - If a short report is not enough to tell, this member asks for a full report.
  *
- * The methods return their messages as effects.
+ * The methods send nothing themselves. They return the messages to send, as `ReplicaEffect`s.
  */
 import { type Holdings, NO_HOLDING, type NodeId, type Now } from "@patina/base";
 import { type AntiEntropy, hasVersionsBeyond, type Frame } from "@patina/gossip";
@@ -80,14 +80,14 @@ export class ReportReceiver {
 
   #askForFullReport(peer: NodeId, { isReply, isDurable }: ShortReport, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(peer, now); // The peer has responded, even if its report was not enough.
-    if (!this.#fullReports.beginRequestOrPostpone(peer, now)) return []; // It is another peer's turn, so this one is postponed.
+    if (!this.#fullReports.beginRequestOrPostpone(peer, now)) return []; // It is another peer's turn.
     // The full report replaces the short report, so the request tells the peer which flags the short report had.
     return [{ kind: "frame", to: peer, frame: { kind: "holdings-want", isReply, isDurable } }];
   }
 
   /**
-   * Starts a new comparison with each postponed peer, by sending a checksum (`sendHashes`). Call it when a peer's hash matches
-   * this member's. This member has then largely caught up, so the postponed peers' short reports may now be enough.
+   * Starts a new comparison with each postponed peer, by sending it this member's hashes. Call it when a peer's hash
+   * matches ours. This member has then largely caught up, so the postponed peers' short reports may now be enough.
    */
   resumePostponedPeers(matchedPeer: NodeId): ReplicaEffect[] {
     const postponedPeers = this.#fullReports.endRequestAndTakePostponed(matchedPeer);

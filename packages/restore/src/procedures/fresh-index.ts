@@ -18,7 +18,7 @@ const EARLIEST = 1n;
 
 /**
  * Returns the index rows: a heartbeat row for each region, and a placement row for each of the region's apps. An
- * unreachable region gets only its heartbeat row, and publishes its apps when it is back.
+ * unreachable region gets at most its heartbeat row, and publishes its apps when it is back.
  */
 export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number): Promise<RowWrite[]> {
   const regionsInOldIndex = await regionsAt(await findRouter(fleet));

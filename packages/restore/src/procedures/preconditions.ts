@@ -40,6 +40,8 @@ export async function claimStoreOrThrow(
  *   rollback   at least one agent is running
  *   restore    the cluster is down, and has no data on this host
  *   replace    the cluster may be running
+ *
+ * A dry run skips these checks, unless it is a rollback to a checkpoint.
  */
 export async function assertClusterState(restore: RestoreCluster, running: readonly RunningAgent[]): Promise<void> {
   if (restore.mode === "rollback") {

@@ -9,7 +9,7 @@ import { replyTo } from "./reply.js";
 
 /** Starts handling the parent thread's requests with `perform`. */
 export function serveRequests<Request>(perform: (request: Request) => unknown): void {
-  raiseConnectAttemptTimeout();
+  raiseConnectAttemptTimeout(); // Node's default is too short if this thread connects to another continent.
   const port = must(parentPort, "a parent thread");
   let previousRequest = Promise.resolve();
   port.on("message", ({ ticket, request }: { ticket: number; request: Request }) => {

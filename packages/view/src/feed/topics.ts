@@ -12,7 +12,10 @@ import type { FeedOptions, AppFormat } from "./source.js";
 import { Topic } from "./topic.js";
 
 export interface TopicReader {
-  /** Reports that the app changed at `sinceMs`. `isLate` means that the change comes outside the backlog's order. */
+  /**
+   * Reports that the app changed at `sinceMs`. The backlog reports changes oldest first. `isLate` marks a change that
+   * may be out of that order, because it has waited for a cooldown, or because `flush` has brought it forward.
+   */
   queueChange(app: string, sinceMs: number, isLate: boolean): void;
   /** Reports that the app's initial state may now be available. */
   queueInitialState(app: string): void;
@@ -123,8 +126,8 @@ export class Topics {
 
   /** Records when the app became withheld, and deletes the record once the app can be read again. */
   #trackWithheld(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
-    const isOutOfDate = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
-    if (!isOutOfDate) this.#withheldSinceMs.delete(app);
+    const isAppWithheld = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
+    if (!isAppWithheld) this.#withheldSinceMs.delete(app);
     else if (!this.#withheldSinceMs.has(app)) this.#withheldSinceMs.set(app, sinceMs);
   }
 }

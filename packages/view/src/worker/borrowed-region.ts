@@ -5,7 +5,7 @@
  *
  *   healthy agent ──► router ──link──► this worker
  *
- * If that path fails too, the worker has two stale copies of each app, and this class chooses which one to serve.
+ * If that path fails too, the worker has a stale borrowed copy and a stale replica, and this class chooses one.
  */
 import { WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel } from "../clock.js";
@@ -56,8 +56,8 @@ export class BorrowedRegion {
   readonly #statuses = new Map<string, BorrowStatus>();
   readonly #listeners = new Set<(app: string) => void>();
   /**
-   * The connection to the routers, which exists only while the replica is stale. `link.subscribe(app)` subscribes to an
-   * app. The borrowed copy then arrives in the link's cache, as `link.mirror.get(app).part`.
+   * The connection to the routers, which exists only while the replica is stale. After `link.subscribe(app)`, the
+   * borrowed copy arrives in the link's cache, as `link.mirror.get(app).part`.
    */
   #link: RegionLink | undefined;
   #cancelCheck: Cancel | undefined;
@@ -73,6 +73,7 @@ export class BorrowedRegion {
     });
   }
 
+  /** The number of machines in the borrowed copies. */
   get machines(): number {
     return this.#link?.mirror.machines ?? 0;
   }
@@ -120,13 +121,13 @@ export class BorrowedRegion {
     const nowMs = clock.monotonicMs();
     const fromRouter = withCurrentAge(entry.part, entry.atMs, nowMs);
 
-    // The region may think that this worker is dead, and lack its latest writes. `withLocalCorrections` corrects both from the
-    // replica. A drained or removed worker skips that, so that it does not put its own machines back into service.
+    // The region may think that this worker is dead, and lack its latest writes. Correct both from the replica.
+    // A drained or removed worker skips that, so that it does not put its own machines back into service.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isWorkerOutOfService
       ? fromRouter
       : withLocalCorrections(fromRouter, { worker: own.worker, rules, own: stateInReplica, hasWritten });
-    const includesReplicaData = part !== fromRouter; // `withLocalCorrections` returns the same object if it has nothing to add.
+    const includesReplicaData = part !== fromRouter; // If nothing needed correcting, the two are the same object.
 
     // The result is as stale as the worst source that went into it.
     let staleMs = 0;

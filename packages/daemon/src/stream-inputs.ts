@@ -12,6 +12,7 @@ export async function openStreams(options: AgentDriverOptions, steps: StepRunner
     },
     onFrame: (stream, bytes) => steps.enqueue({ kind: "stream-frame", stream, bytes }),
     onFlushed: (stream, bytes) => steps.enqueue({ kind: "stream-flushed", stream, bytes }),
+    // `isRefused` means that the peer's port is closed. `onRefused` is unrelated, and reports a rejected certificate.
     onClosed: (stream, reason, isRefused) => steps.enqueue({ kind: "stream-closed", stream, reason, isRefused }),
     onRefused: (from, reason) => steps.enqueue({ kind: "refused", transport: "stream", from, reason, times: 1 }),
     // The same port also answers members that ask for the time, or for the cluster's identity.

@@ -28,7 +28,7 @@ export interface CarriedOverState extends Editor {
   readonly orders?: readonly RowWrite["values"][] | undefined;
   /** The rows of the current event log, including the event for this restore. */
   readonly events?: readonly RowWrite[];
-  /** Set if the image is copied to another object store, which lacks the checkpoints that the image refers to. */
+  /** Set if the image comes from another fleet. This fleet has neither the image's hosts nor its checkpoints. */
   readonly isCopy: boolean;
 }
 
@@ -39,12 +39,13 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
 
 function carryOver(database: ReplicatedDatabase, state: CarriedOverState): string {
   const { members, events = [], isCopy, wallMs } = state;
-  const { validTokenIds, tokenWrites } = compareTokens(database, state);
-  // Members that are not running get a record which says that the restore removed them from the cluster. Find these
-  // members now, because the first commit deletes their rows.
+  const { validTokenIds: tokenAndRevocationIds, tokenWrites } = compareTokenTable(database, state);
+  // A member that is down during the restore loses its row, and gets an absence record so that the cluster expects it
+  // back. Another fleet's hosts will never come, so they get none. Find the members before the first commit deletes
+  // their rows.
   const absentNodes = isCopy ? [] : nodesLostSinceCheckpoint(database, members);
   commitRows(database, wallMs, [
-    ...deletionsOfObsoleteRecords(database, state, validTokenIds),
+    ...deletionsOfObsoleteRecords(database, state, tokenAndRevocationIds),
     ...tokenWrites,
     ...replacementOfOrders(database, state),
   ]);
@@ -60,8 +61,11 @@ function nodesLostSinceCheckpoint(image: ReplicatedDatabase, runningNow: Readonl
   return membersAtCheckpoint.filter((node) => !runningNow.has(node));
 }
 
-/** Returns the tokens that stay valid, and the writes for those that are new or changed since the checkpoint. */
-function compareTokens(
+/**
+ * The token table holds both tokens and revocations. `validTokenIds` names the rows of both kinds to keep, and
+ * `tokenWrites` writes those that are new or changed since the checkpoint.
+ */
+function compareTokenTable(
   database: ReplicatedDatabase,
   { tokens }: CarriedOverState,
 ): { validTokenIds: ReadonlySet<string>; tokenWrites: RowWrite[] } {
@@ -82,16 +86,17 @@ function compareTokens(
 function deletionsOfObsoleteRecords(
   database: ReplicatedDatabase,
   { members, isCopy }: CarriedOverState,
-  validTokenIds: ReadonlySet<string>,
+  tokenAndRevocationIds: ReadonlySet<string>,
 ): RowWrite[] {
   const isKeptUnder: Record<RestorePolicy, (key: string) => boolean> = {
     "as-checkpointed": () => true, // Restored like user data.
     "in-same-store": () => !isCopy, // For example, the record of the latest checkpoint.
     "if-running": (node) => members.has(node), // A member's row.
     deleted: () => false, // For example, the record of a member's departure.
-    // Tokens (`present`) and revocations (`in-any-copy`) stay if they are among today's rows, which the caller passed.
-    present: (id) => validTokenIds.has(id),
-    "in-any-copy": (id) => validTokenIds.has(id),
+    // The last two policies differ only in how the caller has collected today's rows. It leaves out a token (`present`)
+    // that any replica has deleted, but includes a revocation (`in-any-copy`) that any replica still has.
+    present: (id) => tokenAndRevocationIds.has(id),
+    "in-any-copy": (id) => tokenAndRevocationIds.has(id),
   };
   const tables = [
     { table: MEMBERS_TABLE.name, keyColumn: "node", policyOfUnknownKinds: "deleted" },
@@ -106,7 +111,7 @@ function deletionsOfObsoleteRecords(
   );
 }
 
-/** Returns the writes that cancel ("lift") all orders in the image, followed by the current orders. */
+/** Returns the writes that cancel all orders in the image, followed by the current orders. */
 function replacementOfOrders(database: ReplicatedDatabase, { orders, wallMs }: CarriedOverState): RowWrite[] {
   if (orders === undefined) return [];
   const cancellations = [...database.orders.all()].flatMap(([worker, ordersByKind]) =>

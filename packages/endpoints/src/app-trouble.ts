@@ -1,7 +1,10 @@
 /**
  * Determines whether an app is unhealthy in one region, and why. The caller adds the app's rows a page at a time, and
- * then reads `cause`. One healthy machine makes the app healthy. Otherwise, the last unhealthy machine gives the cause,
- * such as `worker-down`. Machines that were stopped on purpose are ignored.
+ * then reads `cause`.
+ *
+ * Machines that were stopped on purpose never count. Machines without an address are not endpoints, so they count only
+ * if no machine with an address does. Among the machines that count, one healthy machine makes the app healthy.
+ * Otherwise, the last unhealthy machine gives the cause, such as `worker-down`.
  */
 import { type EndpointRules, hasAddressValue } from "./endpoint-rules.js";
 import type { Cause } from "./out.js";
@@ -24,10 +27,7 @@ export class AppTrouble {
     }
   }
 
-  /**
-   * Undefined unless the app is unhealthy. Rows without an address are not endpoints, so they count only if the app has
-   * no other rows.
-   */
+  /** Undefined unless the app is unhealthy. */
   get cause(): Cause | undefined {
     const health = this.#withAddress ?? this.#withoutAddress;
     return health === "passing" ? undefined : health;

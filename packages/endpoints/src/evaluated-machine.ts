@@ -41,6 +41,7 @@ export function evaluateMachine(
   return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheckOutput(id, out, row) };
 }
 
+/** Unlike `endpoint.health`, which reflects only `reason`, this also requires the machine to be started. */
 export function isHealthy({ isStarted, reason }: EvaluatedMachine): boolean {
   return isStarted && reason === undefined;
 }

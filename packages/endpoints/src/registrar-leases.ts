@@ -1,7 +1,7 @@
 /**
  * Decides what a worker's agent must write to its database about leases. Every process that registers machines (a
- * registrar) holds a lease, and if that lapses (expires), its machines become unhealthy. Some registrars are built in,
- * such as `docker`. Those that users run themselves are called schedulers.
+ * registrar) holds a lease, and if that expires (a "lapse"), its machines become unhealthy. Some registrars are built
+ * in, such as `docker`. Those that users run themselves are called schedulers.
  *
  * Renewals stay in memory, and only changes are written, so a healthy registrar causes no writes. Throughout, `source`
  * is a lease's name, and `stored` are the leases that the database has now.

@@ -18,7 +18,6 @@ export function reportedMachines(asks: Plan["asks"], answers: readonly RegionAns
 }
 
 export function hasHealthyMachine(reported: RegionMachines[], endpointRules: Plan["endpointRules"]): boolean {
-  // `explainIfUnhealthy` gives the reason why a machine gets no traffic, such as a drained worker, or undefined if there is none.
   const isHealthy = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
     region !== undefined && explainIfUnhealthy(region, row, endpointRules) === undefined;
   // Unless machines are moving between regions, the search can stop at the first healthy row.

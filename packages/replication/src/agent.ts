@@ -192,7 +192,7 @@ export class Agent {
    * joining agent drops the event until it sees the cluster's data: a member table that lists the live members.
    */
   #onSynced(syncedEvent: Effect): Effect[] {
-    this.#joining.finishIfMembersListed(() => [...this.#peers.up().keys()]); // Ends joining if the table lists these members.
+    this.#joining.finishIfMembersListed(() => [...this.#peers.up().keys()]);
     // While the global index lists unknown agents in this region (`clusterMayExist`), the agent keeps joining whatever
     // the table lists. The sync is then recorded, and takes effect when joining ends.
     const mayHaveSyncedWithEmptyPeer = this.isJoining && !this.#joining.clusterMayExist;
@@ -289,7 +289,7 @@ export class Agent {
     return this.#replica.stableRounds;
   }
 
-  /** Whether an anti-entropy round at this time would sync the database to disk. */
+  /** Whether an anti-entropy round at this time would flush the database to disk. */
   wouldSyncDiskAt(now: Now): boolean {
     return this.#replica.wouldSyncDiskAt(now);
   }

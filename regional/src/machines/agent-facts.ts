@@ -58,8 +58,9 @@ function agentForFormerName({ node, worker }: AgentSelection["formerNames"][numb
 }
 
 /**
- * Returns how long the region has been running again since a restore from a backup. A restore drops all members from
- * the roster, and the region expects them back for a limited time. That time starts when the first host rejoins.
+ * Returns how long the region has been running again since a restore from a backup. A restore drops the members that
+ * are down from the roster, and the region expects them back for a limited time. That time counts from the oldest entry
+ * on the roster: if all hosts were down, from when the first host rejoined.
  */
 function msSinceRestore({ database, nodeId }: AgentFactsSource, wallMs: number): number | undefined {
   // If no restore has dropped this host, the host has no reason to expect the members from before a restore.

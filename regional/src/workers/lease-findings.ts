@@ -76,18 +76,18 @@ function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lif
     if (isLapsed || workers.reachableNodesOf(holder).length === 0) return lifeCycle.isCoordinator;
     return holder === database.owners.self.worker;
   };
-  // A "silent" lease is no longer being renewed. A silent lease first has a grace period, and then expires.
+  // A lease is overdue once its renewals stop. That covers both its grace period and the time after it has expired.
   const renewedPrefixes = leases.flatMap((it) => (isLeaseOverdue(it) ? [] : rowPrefix(NO_WORKER, it.source)));
-  // Leases can overlap, as with `k8s/prod/` for a cluster and `k8s/prod/web/` for one namespace. A silent lease matters
-  // only if it has a row that no renewed lease covers.
+  // Leases can overlap, as with `k8s/prod/` for a cluster and `k8s/prod/web/` for one namespace. An overdue lease
+  // matters only if it has a row that no renewed lease covers.
   const hasUncoveredRows = ({ source }: RegistrarState): boolean =>
     workersHavingMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), renewedPrefixes).length > 0;
-  const silent = leases.filter((it) => isLeaseOverdue(it) && isReportedHere(it)).filter(hasUncoveredRows);
-  const [first] = silent;
+  const overdue = leases.filter((it) => isLeaseOverdue(it) && isReportedHere(it)).filter(hasUncoveredRows);
+  const [first] = overdue;
   if (first === undefined) return undefined;
 
-  const expired = silent.filter((it) => it.isLapsed);
-  const inGracePeriod = silent.filter((it) => !it.isLapsed);
+  const expired = overdue.filter((it) => it.isLapsed);
+  const inGracePeriod = overdue.filter((it) => !it.isLapsed);
   const phrases: string[] = [];
   if (expired.length > 0) phrases.push(clustersPhrase(expired, "count as unhealthy"));
   if (inGracePeriod.length > 0)

@@ -2,8 +2,8 @@
  * The HTTP routes behind `patina workers` and `patina region drain`. The routes list, drain, resume and remove workers.
  * They also drain and resume the whole region, and set its limit for automatic removal.
  *
- * `LifeCycle` stores each change as an "order", a replicated record about a worker or `WHOLE_REGION`. To "lift" an
- * order is to clear it. `events` logs each change together with the client that requested it.
+ * `LifeCycle` stores each change as an "order", a replicated record about a worker or `WHOLE_REGION`. `events` logs
+ * each change together with the client that requested it.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { bodyOf, admittedRequestOf as clientOf, serve } from "@patina/api";
@@ -85,8 +85,8 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
 
 /**
  * Adds the routes with which a host drains itself before a reboot, and resumes afterwards. They use the separate order
- * `shutdown`, so that booting does not lift an operator's `drain`. Both routes fail with `ownName.writeRefusalError` unless the
- * host holds its worker name.
+ * `shutdown`, so that booting does not clear an operator's `drain`. Both routes fail unless the host holds its worker
+ * name.
  */
 function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void {
   const { lifeCycle, ownName } = parts.workers;

@@ -6,7 +6,7 @@
 import { PatinaClient, serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type EndpointRules, machineIdOf, healthOfRow as healthOf } from "@patina/endpoints";
+import { type EndpointRules, machineIdOf, healthOfRow } from "@patina/endpoints";
 import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
 import { workerColumns } from "../machines/machines.js";
@@ -77,12 +77,12 @@ function machinesOf(
   const instances = found.map(({ row }) => row);
   // A machine's health also depends on whether its worker is down (`hosts`), and on reasons such as a drain (`out`).
   const { hosts, out: outOfService } = workers.availability.reasonsToAvoid(instances, workerColumns(database));
-  // The type requires a region's name, but `healthOf` does not read it.
+  // The type requires a region's name, but `healthOfRow` does not read it.
   const healthContext = { region: "", instances, hosts, ...(outOfService && { out: outOfService }) };
   const machines = found.map(({ app, row }) => {
     const address = row[rules.addressColumn];
     // `standing` is `passing`, the cause of a failure, or `idle` for a machine that is not meant to serve.
-    const standing = healthOf(healthContext, row, rules) ?? "idle";
+    const standing = healthOfRow(healthContext, row, rules) ?? "idle";
     return { id: machineIdOf(row, rules), app, address: typeof address === "string" ? address : "", standing };
   });
   return { machines, leftOut };

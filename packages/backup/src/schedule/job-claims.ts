@@ -28,7 +28,7 @@ export interface JobClaimsOptions {
 
 export class JobClaims {
   readonly #options: JobClaimsOptions;
-  /** For each job, the last period that is known to be claimed, so that the store is not asked again. */
+  /** For each job, the last period that is known to be claimed or given up, so that the store is not asked again. */
   readonly #settled = new Map<Work, number>();
   /** When to retry a claim whose request failed. Giving up on the period would let a short outage cost a whole day. */
   readonly #heldOffUntilMs = new Map<Work, number>();

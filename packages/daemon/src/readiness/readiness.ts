@@ -14,7 +14,7 @@ const JOINING =
   "this agent is new, and is waiting for a member of its cluster. If this continues, check gossip.seeds and their port. To create a new cluster, start another of its seeds, or make this agent its only seed";
 
 /**
- * `revoked` is set if this host has been shut out of its cluster. `certificateEnded` is the time at which this agent's
+ * `revoked` is set if this host is locked out of its cluster. `certificateEnded` is the time at which this agent's
  * certificate expired, and is undefined until then.
  */
 export function readinessOf(
@@ -29,11 +29,11 @@ export function readinessOf(
   revoked?: AppError,
   certificateEnded?: string,
 ): Readiness {
-  const shutOut = revoked ?? driver.duplicateNodeError;
-  // The cluster ignores this agent if its host is revoked, or if a newer process has its node id (`doubled`). All other
-  // reasons follow from that, so they are omitted.
-  if (shutOut !== undefined) {
-    const { code, message, hint = "" } = shutOut;
+  const lockedOutError = revoked ?? driver.duplicateNodeError;
+  // The cluster ignores this agent if its host is revoked, or if a newer process has its node id. All other reasons
+  // follow from that, so they are omitted.
+  if (lockedOutError !== undefined) {
+    const { code, message, hint = "" } = lockedOutError;
     return { ready: false, reasons: [message], code, hint };
   }
 

@@ -2,7 +2,7 @@
  * The HTTPS client with which a host enrols or renews its certificate at a _signer_, a worker that issues certificates.
  * A signer is recognised by its certificate, in which the operator's CA has marked it as a signer, and not by its host
  * name. Any name or TCP proxy may therefore lead to a signer, and an ordinary member cannot pose as one to collect join
- * tokens. Nothing is sent before the certificate has been checked.
+ * tokens. No secret is sent before the certificate has been checked.
  */
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -114,6 +114,7 @@ function verifySigner(
   const { wallMs } = systemNow();
   const isEarly = wallMs < Date.parse(leaf.validFrom);
   if (!isEarly && wallMs < expiryOf(leaf)) return leaf;
+  // This detail makes an enrolling host retry, because a host that has just booted may not have set its clock yet.
   const details = isEarly ? { clock: "behind" } : undefined;
   throw refuse(
     `has a certificate that is only valid from ${leaf.validFrom} to ${leaf.validTo}`,

@@ -87,20 +87,18 @@ export class MoveNotes {
     return [...this.#byMachine.values()].sort(oldestFirst);
   }
 
-  /** The write that stores a note. */
   buildWrite({ table, id, app, atMs, note }: StoredMove): RowWrite {
     const values = { tbl: table, id, app, at: BigInt(Math.floor(atMs)), note: JSON.stringify(note) };
     return { table: MOVES_TABLE.name, values };
   }
 
-  /** The write that deletes a note. */
   buildDeletion({ table, id }: StoredMove): RowWrite {
     return { table: MOVES_TABLE.name, values: { tbl: table, id }, deleted: true };
   }
 
   /**
-   * Throws `not-owner` if the machine has moved to another region. Its old worker may still write the machine's state
-   * periodically, which would otherwise recreate the row.
+   * Throws `not-owner` if the machine has moved, or is moving, to another region. Its old worker may still write the
+   * machine's state periodically, which would otherwise recreate the row.
    */
   assertNotMovedAway(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
     if (this.#byMachine.size === 0) return;

@@ -1,7 +1,7 @@
 /**
  * Builds the next version of a cluster's schema, without committing it. `nextVersion` does so for a new schema text.
- * A table or column that the new text lacks is only hidden, and keeps its data. `nextVersionWithDrops` builds the version that
- * erases such data, for `patina schema drop`. Both take the `history` of versions with the latest first.
+ * A table or column that the new text lacks is only hidden, and keeps its data. `nextVersionWithDrops` builds the
+ * version that erases such data, for `patina schema drop`. Both take the `history` of versions, latest first.
  */
 import { AppError, type NodeId } from "@patina/base";
 import type { HiddenName } from "./hidden.js";

@@ -75,7 +75,7 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   // Caches responses, and runs blocking queries.
   const answers = new Answers(catalog, () => systemNow().monotonicMs);
   const registrations = new OwnRegistrations(catalog, answers, self);
-  // Track the services that this agent registers, so that `follow` can wait until the catalog has them.
+  // Track the services that this agent registers, so that a lookup can wait until the catalog has them.
   daemon.onEvent((event) => {
     if (event.kind === "changed" && event.source === "local") registrations.trackLocalWrite(event.rows);
   });

@@ -14,11 +14,14 @@ import { type ContainerContext, type NamedService, nameServices } from "./servic
 
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
 
-/** A container with an invalid label is left out. Problems are reported only for running containers. */
+/**
+ * A container with an invalid label is left out, except that an invalid `SERVICE_CHECK_*` only disables those checks.
+ * Problems are reported only for running containers.
+ */
 export function servicesOf(containers: readonly Container[], settings: ContainerSettings): Listing {
   const services: DiscoveredService[] = [];
   const problems: string[] = [];
-  const wanted = containers.filter((it) => !isLeftOut(labelsOf(it)));
+  const wanted = containers.filter((it) => !isIgnored(labelsOf(it)));
   for (const container of wanted) {
     const say = (problem: string): void => {
       if (container.State.Status === "running") problems.push(`container ${shortId(container)} ${problem}`);
@@ -30,6 +33,7 @@ export function servicesOf(containers: readonly Container[], settings: Container
       say(`is left out: ${messageOf(thrown)}`);
     }
   }
+  // Unless the user has chosen how to name them, the services `db` of two Compose projects become one app.
   if (settings.composeNames === undefined) problems.push(...sharedNameWarnings(wanted));
   return { services, problems };
 }
@@ -38,7 +42,7 @@ export function servicesOf(containers: readonly Container[], settings: Container
  * Skips ignored containers, and the one-off containers of `compose run`, which have a service's labels but do not serve
  * it.
  */
-function isLeftOut(labels: Labels): boolean {
+function isIgnored(labels: Labels): boolean {
   return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
 }
 

@@ -1,6 +1,6 @@
 /**
  * A starting agent is not ready until it has caught up with a peer. This class emits the `synced` event that says so.
- * Nothing is emitted while the agent is still copying missing data from a peer's snapshot (`planner.isMergingMissingVersions`).
+ * Nothing is emitted while the agent is still copying missing data from a peer's snapshot.
  */
 import type { Holdings, NodeId, Now } from "@patina/base";
 import { CatchUp } from "./catch-up.js";

@@ -10,7 +10,7 @@ import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
 import type { Effect } from "../protocol.js";
 
-/** If either end rejects a stream, the next dial is delayed as if this many dials had failed. */
+/** The count of failures that gives the longest backoff. A stream that either end rejects gets this count at once. */
 const FAILURES_OF_REFUSED = 16;
 
 export class DialSchedule {
@@ -56,7 +56,10 @@ export class DialSchedule {
     return nodes;
   }
 
-  /** Counts a closed stream or a failed dial. `timers` is empty if the member already has a redial timer. */
+  /**
+   * Counts a closed stream or a failed dial. `timers` is empty if the member already has a redial timer.
+   * `wasFirstRedial` marks the second failure in a row, so that the caller reports an outage only once.
+   */
   onFailure(node: NodeId): { readonly wasFirstRedial: boolean; readonly timers: Effect[] } {
     const earlierFailures = this.#failures.get(node) ?? 0;
     this.#failures.set(node, earlierFailures + 1);

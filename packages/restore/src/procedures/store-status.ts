@@ -19,7 +19,7 @@ import { namedStore, openFleetStore } from "./fleet-store.js";
 export interface StoreStatus {
   /** The age of the newest checkpoint. Undefined if there is none, or `wantsAge` was false. */
   readonly ageMs: number | undefined;
-  /** The record of the latest restore, if no agent has taken a checkpoint since. */
+  /** The record of the latest restore, if no agent has taken a checkpoint since. It too requires `wantsAge`. */
   readonly unstarted: GenerationRecord | undefined;
   /** Why empty agents are waiting instead of starting, followed by the remedy. */
   readonly waiting: string | undefined;

@@ -21,7 +21,6 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
   const [appHealth] =
     usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
   if (polled.data === undefined) return <Waiting {...polled} />;
-  // A region's `source` is "region" if the region itself has responded. Any other source has only last known data.
   const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
   const machines = regions
     .flatMap((it) => machinesIn(it, fleet.endpointRules))
@@ -44,6 +43,7 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
       <AppShares
         app={app}
         callers={fleet.regions.map(({ region }) => region)}
+        // `source` is "region" if the region itself has responded. Any other source has only last known data.
         unreachable={regions.flatMap(({ region, source }) => (source === "region" ? [] : region))}
       />
       <AppHistory app={app} />

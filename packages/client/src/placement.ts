@@ -81,7 +81,7 @@ export interface PlacedRegion {
   readonly moves?: Readonly<Record<string, MoveNote>>;
   /** Workers whose writes arrive late. `maxAge` leaves their machines out of `endpoints()`. */
   readonly lateWorkers?: readonly string[];
-  /** Set if the region is unreachable, or has only just returned. It then ranks behind the other regions. */
+  /** Set if the region is unreachable, or has only just returned. This lowers its rank, except with `minority`. */
   readonly contact?: "lost" | "returning";
   /**
    * Set if fewer than half of the region's agents are left. Such a region keeps its rank, although `contact` says

@@ -1,9 +1,10 @@
 /**
  * Divides one client's traffic for an app between regions. The unit is a "seat", one machine's worth of traffic. The
  * nearest working region gets a seat for each of its working machines. Further regions add seats until the total
- * reaches half the number of machines that normally serve the client.
+ * reaches half the number of machines that normally serve the client. A further region that is itself degraded stops at
+ * a lower total.
  *
- * For example, the nearest region has 2 working machines out of 10. It gets 2 seats, and the next region adds 3.
+ * For example, the nearest region has 2 working machines out of 10. It gets 2 seats, and a healthy next region adds 3.
  */
 import { estimateDemand, type SizedRegion } from "./traffic-demand.js";
 

@@ -82,7 +82,7 @@ async function moveOverConnections(
     reachableRegions.map(async (it) => (it.name === target.name ? target : preferOwnerConnection(it, move))),
   );
   const initialStates = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
-  assertNotRegistrarManaged(initialStates, move); // `patina register` would no longer maintain a row of its own after a move.
+  assertNotRegistrarManaged(initialStates, move); // `patina register` would stop maintaining its row after a move.
   assertColumnsSettable(initialStates, move); // `--set` must not change the id, the app or the worker.
 
   // `runSteps` updates `progress`. After a failure, `cancelOrExplain` reads `progress` to decide whether to cancel the

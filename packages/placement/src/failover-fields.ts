@@ -3,7 +3,7 @@
  * from them. This file chooses those fields for one region, from what the router knows about it. For fra:
  *
  * - `contact` is set if fra is unreachable (`lost`), or only just back (`returning`). Both lower fra's rank.
- * - `minority` is set if fewer than half of fra's agents are left. `contact` is then always `returning`.
+ * - `minority` is set if fewer than half of fra's agents are left. fra keeps its rank, but `contact` says `returning`.
  * - `nearerThan: ["iad"]` means that fra is nearer to the client than iad, but that iad would take over its traffic.
  */
 import type { PlannedRequest, Plan } from "./lookup-plan.js";

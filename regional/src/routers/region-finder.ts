@@ -5,7 +5,7 @@
  *
  * - This agent joins unknown peers, for example after all its seeds have been replaced.
  * - An agent that started empty does not create a second copy of a running region.
- * - Callers can tell a network partition from dead hosts (`isUndivided` and `roll`).
+ * - Callers can tell a network partition from dead hosts (`isUndivided` and `recentlySeenAgents`).
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -52,7 +52,7 @@ export class PeerFinder implements RouterReports {
   readonly #stopped = new AbortController();
   /** Each router's "roll call", which lists the agents that have contacted it recently. */
   readonly #rollCalls = new Rolls();
-  /** Shortens the pause before the next poll. `isUndivided` and `roll` set this, because they need recent responses. */
+  /** Set by `isUndivided` and `recentlySeenAgents`, because they need recent responses. */
   #isEarlyPollRequested = false;
 
   constructor(daemon: Daemon, routers: Routers) {
@@ -79,8 +79,8 @@ export class PeerFinder implements RouterReports {
       if (event.kind === "synced" && this.#isWaitingToJoin) setImmediate(() => this.#recheckUnknownPeers());
       if (event.kind !== "member") return;
       // Record the last contact with each member. A member that publishes after that time is cut off rather than dead.
-      const isOrWasLive = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
-      if (!isOrWasLive) return;
+      const isOrWasRunning = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
+      if (!isOrWasRunning) return;
       const api = usableApi(event.member.meta.api);
       if (api !== undefined) this.#otherAgents.recordContact(api, systemNow().monotonicMs);
     });
@@ -115,6 +115,7 @@ export class PeerFinder implements RouterReports {
     return this.#rollCalls.at(systemNow().monotonicMs);
   }
 
+  /** Counts this agent and the members that are responding. Unlike `mayBeRunning`, it omits suspected members. */
   get #liveAgentCount(): number {
     return this.#daemon.members().filter(({ state }) => isUpFor("work", state)).length + 1;
   }
@@ -192,7 +193,7 @@ export class PeerFinder implements RouterReports {
       joining.contactAddress(peer.self.address);
   }
 
-  /** Returns the URLs of this agent and its live peers. */
+  /** Returns the URLs of this agent and of its peers that may be running. */
   #knownAgents(): KnownHere {
     const { database, apiUrl, nodeId } = this.#daemon;
     const recordedMembers = new Set(database.members.roster()).add(nodeId);

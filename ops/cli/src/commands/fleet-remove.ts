@@ -1,7 +1,7 @@
 /**
- * Implements `patina fleet remove`, which removes a host from the operator's fleet directory and revokes its
- * certificate. The command neither evicts the host from its cluster nor deletes its rows, so it ends by suggesting
- * `patina workers remove`.
+ * Implements `patina fleet remove`, which removes a host from the operator's fleet directory and, unless
+ * `--keep-valid` is given, tries to revoke its certificate. The command neither evicts the host from its cluster nor
+ * deletes its rows, so it ends by suggesting `patina workers remove`.
  */
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";

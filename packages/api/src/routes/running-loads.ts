@@ -37,7 +37,7 @@ export class RunningLoads {
     const condition = conditionOf(c);
     assertNoEtagCondition(condition); // An ETag belongs to one row, so it cannot be a condition for a whole load.
     const onError = parseOnError(c);
-    // The lease says who has sent the request. Its `share` is the id of the caller's credential, or else its address.
+    // `share` is the id of the caller's credential, or else its address.
     const { share: callerKey } = admittedRequestOf(c);
     // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
     const callerHasLoad = this.#runningCallers.includes(callerKey);

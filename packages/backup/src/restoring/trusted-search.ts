@@ -1,17 +1,14 @@
 /**
  * Makes a starting agent's search for checkpoints (backups) avoid untrusted checkpoints. A checkpoint is untrusted if
- * it has timestamps in the future, or comes from a revoked host or a replaced CA. `TrustedChainSearch` applies these rules,
- * and this file collects the facts for them.
+ * it has timestamps in the future, or comes from a revoked host or a replaced CA. `TrustedChainSearch` applies these
+ * rules, and this file collects the facts for them.
  */
 import { authoritiesOf, type ChainSearch, type GenerationRecord, type ObjectStore } from "@patina/checkpoint";
 import { TrustedChainSearch } from "./guarded-search.js";
 import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
 
-/**
- * Wraps `search` in a `TrustedChainSearch`. `nowMs` is the time by the object store's clock. `operatorRestore` is the record
- * of an operator's last restore, if any.
- */
+/** `nowMs` is the time by the object store's clock. `operatorRestore` records an operator's last restore, if any. */
 export async function onlyTrusted(
   search: ChainSearch,
   { start, objects, nowMs }: { readonly start: StartOptions; readonly objects: ObjectStore; readonly nowMs: number },

@@ -39,7 +39,7 @@ export function factsOfCheckpoint(
     // A delta must never be dated before its parent, although the clocks of a store's servers can differ slightly.
     takenAtMs: Math.max(parent?.takenAtMs ?? 0, Math.floor(atMs)),
     by: { node, origin, authority },
-    app: version,
+    app: version, // In a manifest, `app` is the release of Patina, and has nothing to do with users' apps.
     schema,
     holdings: parseHoldings(holdings),
     hlc: BigInt(hlc),

@@ -66,7 +66,7 @@ export class SummaryKeeper {
     // The apps of the old definition must be examined too, because they may not exist under the new definition.
     const publishedApps = summary.apps();
     const appsWaitingForRoom = summary.overflow.apps(); // A region may publish only a limited number of apps.
-    // `queueAllIfRedefined` checks whether the definition is new. If so, it queues these two lists and all apps in the database.
+    // Besides these two lists, this queues all apps in the database.
     const hasQueuedAllApps = pending.queueAllIfRedefined(publishedApps, appsWaitingForRoom);
     // The `look` timer calls `examineSomeApps`.
     if (hasQueuedAllApps) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
@@ -82,12 +82,12 @@ export class SummaryKeeper {
         this.#effects.push({ kind: "unreadable", app });
         continue;
       }
-      // A vanished app never counts as unchanged. `summary.classOf` is also undefined for an app that is waiting for
+      // A vanished app never counts as unchanged. `observedClassOf` is also undefined for an app that is waiting for
       // room in the index, and the summary must learn that such an app is gone.
       const hasVanished = appClass === undefined;
       const isUnchanged = !hasVanished && appClass === summary.observedClassOf(app);
       if (isUnchanged) continue;
-      const changedAt = this.#view.latestTimestampOf(app); // The latest timestamp of the app's rows.
+      const changedAt = this.#view.latestTimestampOf(app);
       this.stepSummary({ kind: "observed", app, class: appClass, highWater: changedAt }, now);
     }
   }

@@ -4,7 +4,7 @@
  *
  * Objects are created with If-None-Match, so that they are never overwritten. Before its first write, the store tests
  * whether the server respects that header. If it does not, writes fail, unless the caller allows them with
- * `toleratesRace`.
+ * `toleratesRace`. With `create_only=0` in the store's URL, there is no test, and all writes are allowed.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
 import type { AppError } from "@patina/base";
@@ -188,8 +188,8 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   /**
-   * Whether the server can be relied on not to overwrite objects. If it cannot, this throws unless `toleratesRace`
-   * allows the key.
+   * Whether the server can be relied on not to overwrite objects. Always false with `create_only=0`. If the server
+   * fails the test, this throws unless `toleratesRace` allows the key.
    */
   async #checkCreateOnly(key: string): Promise<boolean> {
     if (this.createOnly === undefined) return false;

@@ -16,7 +16,8 @@ export function whyDeltaIsImpossible(
   origins: Origins,
   checkpoint: Holdings,
 ): "behind" | "collected" | undefined {
-  // The database is still waiting for some rows, or is halfway through erasing a dropped table or column.
+  // The database is still waiting for some rows, or is halfway through erasing a dropped table or column. Both
+  // states are reported as `behind` too, whatever versions the checkpoint has.
   if (!origins.isComplete || isErasing(db)) return "behind";
   for (const [origin, holding] of checkpoint) {
     const versionsOnlyInCheckpoint = heldVersions(holding).subtract(heldVersions(origins.holding(origin)));

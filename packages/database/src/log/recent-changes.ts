@@ -40,7 +40,8 @@ export class RecentChanges {
   /** Adds a change. A version that is here already keeps its bytes. */
   add(change: Change): void {
     const { origin, version, hlc, body, chain } = change;
-    // Counts an entry's own size too, since there may be many small changes.
+    // Only the body is stored in the buffer, but `room` also includes the size of its `Recent` entry. Otherwise, many
+    // small changes could take far more memory than `bytesMax`.
     const room = changeBytes(change);
     if (room > this.#bytesMax || this.#byOrigin.get(origin)?.has(version) === true) return;
     const start = this.#makeRoom(room);

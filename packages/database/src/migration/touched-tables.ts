@@ -33,7 +33,8 @@ export function touchedTables(current: Schema, wanted: Schema): Map<string, Rows
     wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)),
   );
   for (const { name, sql, table } of wanted.indexes) {
-    // The pattern matches an index that ends with a list of names, and so has no expression and no WHERE clause.
+    // The pattern matches an index that ends with a list of names, and so has no expression and no WHERE clause. If
+    // the table has generated columns, however, one of those names may stand for an expression.
     const hasOnlyPlainColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !tablesWithGeneratedColumns.has(table);
     if (indexes.get(name)?.sql !== sql) touch(table, hasOnlyPlainColumns ? "one" : "all");
   }

@@ -2,7 +2,8 @@
  * Deletes ("drops") the rows of a host that the region has removed automatically, and lets the host rewrite them if it
  * turns out to be alive. For example, iad-2 is cut off for days:
  *
- * 1. Another agent deletes iad-2's rows with `buildDropWrites`. It lists them in a drop record, which outlives the tombstones.
+ * 1. Another agent deletes iad-2's rows with `buildDropWrites`. It lists them in a drop record, which outlives the
+ *    tombstones.
  * 2. iad-2 reconnects. As each deletion arrives, it saves a copy of the row (a `KeptRow`).
  * 3. iad-2 calls `nextRewrites`. A row that a drop record lists comes back, but one that a user has deleted does not.
  */
@@ -99,7 +100,7 @@ export class DroppedRows {
     saveFormerRows(former, this.#context, worker);
   }
 
-  /** Discards the saved copies of these rows. Throws `store-busy` or `store-failed`. */
+  /** Throws `store-busy` or `store-failed`. */
   discardCopies(rows: readonly KeptRow[]): void {
     const { guard, engine } = this.#context;
     if (rows.length > 0)

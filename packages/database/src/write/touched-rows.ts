@@ -53,7 +53,6 @@ export function touchedRows(events: readonly SqlValue[][], tables: readonly Tabl
   return [...touched.values()];
 }
 
-/** Returns the entry for a key, and creates it on the first touch. */
 function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, key: readonly SqlValue[]): TouchedRow {
   assertKeyText(key);
   const keyBytes = encodeKey(key);

@@ -4,7 +4,7 @@
  * 1. `#onMessage` parses a query, and `#replyOrHold` asks `Responder` for the reply, which is usually ready at once.
  * 2. If the reply needs data from the main thread, such as the machines of a new name, `#hold` stores the query under
  *    a ticket number. When the data arrives, `#retry` passes the query to `#replyOrHold` again.
- * 3. While the main thread is stalled, all queries are held. They are retried when it resumes.
+ * 3. While the main thread is stalled, nothing is sent. Valid queries are held, and are retried when it resumes.
  */
 import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
@@ -95,7 +95,7 @@ export class DnsServer {
     const isQuery = ((message.readUInt8(2) >> 3) & 0x0f) === 0;
     try {
       const { names } = this.#responder;
-      names.applyPendingUpdates(); // Apply the main thread's latest updates first.
+      names.applyPendingUpdates();
       const query = isQuery ? readQuery(message) : undefined;
       if (query !== undefined) this.#replyOrHold({ query, caller, waits: 0 });
       else if (!names.isMainThreadStalled())
@@ -143,7 +143,7 @@ export class DnsServer {
     for (const ticket of tickets) this.#retry(ticket);
   }
 
-  /** Releases a held query and tries to answer it. Does nothing if the ticket has already been released. */
+  /** Releases a held query and tries to answer it. Does nothing if no query is held under the ticket. */
   #retry(ticket: number, awaited?: NameAnswer): void {
     const pending = this.#heldQueries.get(ticket);
     this.#heldQueries.delete(ticket);

@@ -100,7 +100,7 @@ export async function changedApps(
     const changes = journal.changesOfAllApps(sinceMs, Math.max(lowestSeq, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
     oldestInLastStepMs = changes.at(-1)?.at;
-    await slices.yieldToRequests(); // Let other work run on the event loop.
+    await slices.yieldToRequests();
   }
   // The scan may have stopped at `max`. If its last step still found changes since `sinceMs`, the unread part may have
   // more, so the timeline is cut off at `cutOffMs`. Otherwise, `cutOffMs` is undefined.

@@ -5,8 +5,8 @@
  * - A row of `placements` (a "route") says that one region runs an app. It goes into the map `fib`.
  * - A row of `regions` is a region's heartbeat. It goes into the map `regions`.
  *
- * `reloadInSteps` copies all rows, and `onChanged` copies the rows of one commit. Invalid rows are quarantined instead. A
- * journal records which rows are being applied, so that after a crash, the row that caused it can be quarantined too.
+ * `reloadInSteps` copies all rows, and `onChanged` copies the rows of one commit. Invalid rows are quarantined instead.
+ * A journal records which rows are being applied, so that after a crash, the row that caused it can be quarantined too.
  */
 import { type ChangedRow, must } from "@patina/base";
 import { Fib, type Route } from "../fib.js";

@@ -11,15 +11,12 @@ export interface Sized<Query> {
   readonly size: number;
 }
 
-/**
- * Returns the size that a query may reach before its caller, `share`, exceeds an equal part of `totalMax`. `others` are
- * all other queries.
- */
-export function fairSize(others: readonly Sized<unknown>[], share: string, totalMax: number): number {
-  const sums = sizesByCaller(others);
+/** Returns the size that a query may reach before its caller exceeds an equal part of `totalMax`. */
+export function fairSize(otherQueries: readonly Sized<unknown>[], caller: string, totalMax: number): number {
+  const sums = sizesByCaller(otherQueries);
   // This query's caller counts too, even if it has no other queries.
-  const callerCount = sums.size + Number(!sums.has(share));
-  return Math.floor(totalMax / callerCount) - (sums.get(share) ?? 0);
+  const callerCount = sums.size + Number(!sums.has(caller));
+  return Math.floor(totalMax / callerCount) - (sums.get(caller) ?? 0);
 }
 
 /** Returns the largest query of the caller that uses the most. */

@@ -41,7 +41,7 @@ export class Reader {
         onGone();
       };
       this.#process.on("exit", (status, signal) => gone(signal ?? `status ${status}`));
-      this.#process.on("error", (thrown) => gone(thrown.message)); // The process never started, so no `exit` event follows.
+      this.#process.on("error", (thrown) => gone(thrown.message)); // A failed start emits no `exit` event.
     });
     this.started = this.#start(settings, startMs);
     this.started.catch(() => undefined); // Avoids an unhandled rejection if the first caller has stopped waiting.
@@ -59,7 +59,7 @@ export class Reader {
     return this.#process.pid;
   }
 
-  /** If the process was killed, waits until it has exited and so released its locks. Otherwise resolves immediately. */
+  /** A killed process releases its locks only once it has exited. */
   async waitForExitIfKilled(): Promise<void> {
     if (this.#exitReason !== undefined) await this.#gone;
   }

@@ -1,7 +1,8 @@
 /**
  * Holds a router's subscriptions on behalf of its workers ("readers"), and keeps one worker from using up the router's
  * capacity (`appsMax`). Each worker has two quotas, which apply only when room gets short: one for all its
- * subscriptions, and one for "unknown names", such as typos, which belong to no app.
+ * subscriptions, and one for "unknown names", such as typos, which belong to no app. A worker can always join a
+ * subscription that the router already has.
  */
 import { AppError, must } from "@patina/base";
 import type { ViewConfig } from "../config.js";

@@ -2,8 +2,8 @@
  * Supplies the data for a router's in-memory cache of apps (its view). The router's index says only that `shop` is in
  * iad and fra, so the router subscribes to `shop` over its connections (links) to those regions.
  *
- * The view calls `setSubscription` when clients start or stop using an app, and `compose` to get the app's machines. It calls
- * `compose` again after `onChanged` has reported the app.
+ * The view calls `setSubscription` when clients start or stop using an app, and `compose` to get the app's machines.
+ * It calls `compose` again after `onChanged` has reported the app.
  */
 import { type Plan, planResolve, type ResolveOptions, type RouterConfig, type Switches } from "@patina/placement";
 import type { SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.js";
@@ -73,7 +73,6 @@ export class RouterSource implements ViewSource {
     this.#invalidator.addListener(listener);
   }
 
-  /** Handles a change in the regions that the index lists for an app. */
   onIndexEntriesChanged(app: string): void {
     // If a subscribed app has spread to syd, subscribe to it in syd now, before a client asks.
     if (this.#subscriptions.has(app)) {
@@ -134,7 +133,6 @@ export class RouterSource implements ViewSource {
     return this.#options.links.columns;
   }
 
-  /** The router's index of apps and regions. Despite its name, `links.index` is not the cache of apps. */
   get #index(): RegionLinks["index"] {
     return this.#options.links.index;
   }

@@ -4,8 +4,8 @@
  * is read as `extract('year', t)`. The query parser also uses this file for its ORDER BY and WINDOW clauses.
  *
  * `parser.read()` parses one expression. The token cursor has these methods:
- * - `peekWord()` returns the next token without consuming it.
- * - `takeIf(...tokens)` consumes the tokens if they come next, and returns whether it did.
+ * - `takeIf(a, b)` consumes the sequence `a b` if it comes next, and returns whether it did.
+ * - `takeOne(a, b)` consumes and returns either token.
  * - `readThenExpect(end, read)` calls `read`, and then requires the token `end`.
  */
 import { unsupported } from "../refusals.js";

@@ -1,7 +1,7 @@
 /**
  * An object store records which fleet owns its checkpoints, so that another fleet cannot write there by mistake. This
- * file derives an agent's side of that check from its TLS credentials: the CAs that it trusts, and its node id. The
- * result is called a claimant.
+ * file derives the evidence that an agent belongs to the owning fleet (a `Claimant`) from its TLS credentials: the CAs
+ * that it trusts, the CA that issued its certificate, and its node id.
  */
 import type { Claimant } from "@patina/checkpoint";
 import { issuingCaFingerprint, type Credentials, fingerprintsOf } from "@patina/security";

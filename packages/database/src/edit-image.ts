@@ -31,10 +31,7 @@ export function hasAppliedSchema(path: string): boolean {
   return withConnection(path, schemaHistory).length > 0;
 }
 
-/**
- * Tests a schema that extends the database's own, without changing anything. Returns the reason why the existing rows
- * violate it, or undefined if they do not.
- */
+/** Tests a schema that extends the database's own, without changing anything. Returns undefined if all rows fit. */
 export function whyRowsViolateSchema(path: string, sql: string): string | undefined {
   return withConnection(path, (db) => trialMigrationError(db, parseSchema(sql))?.message);
 }
@@ -61,8 +58,8 @@ export function deletionsLostToFutureRowsIn(path: string, correctlyDatedPath: st
 }
 
 /**
- * Lowers all future timestamps to `wallMs`, and then writes `rows` as `node`. Lowering a timestamp is not recorded as
- * a change, so the result needs a full checkpoint rather than an incremental one.
+ * Lowers all future timestamps to just after `wallMs`, and then writes `rows` as `node`. Lowering a timestamp is not
+ * recorded as a change, so the result needs a full checkpoint rather than an incremental one.
  */
 export function restampImage(path: string, rows: readonly RowWrite[], { node, wallMs }: Editor): void {
   withConnection(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));

@@ -14,7 +14,10 @@ interface CurrentCapacity {
    * could send traffic to other regions although nothing has failed.
    */
   readonly capacity: number;
-  /** Like `capacity`, plus the unreachable machines that get traffic because the app has no healthy machine. */
+  /**
+   * Also includes the unreachable machines that get traffic because the app has no healthy machine. This number counts
+   * every machine, whereas the other two count machines with the same address only once.
+   */
   readonly lastResortCapacity: number;
 }
 

@@ -6,9 +6,10 @@
  * second.
  *
  * The caller runs one timer for each side:
- * - Announcing: `noteAdvanced` queues an origin, and `takeHeadsToAnnounce` returns the heads to send when the timer fires.
+ * - Announcing: `noteAdvanced` queues an origin, and the timer then calls `takeHeadsToAnnounce`.
  * - Requesting: `noteMissing` records an announced version that is missing here. If it has not arrived after 20 ms,
- *   `pulls` returns a request for it, and again after 100 ms and 300 ms more. It is then left to anti-entropy.
+ *   `takeDuePulls` returns a request (a pull) for it, and again after 100 ms and 300 ms more. The version is then left
+ *   to anti-entropy.
  */
 import type { Heads, NodeId, Now, OriginId } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -36,7 +37,7 @@ export class HeadGossip {
   /** How many more times each origin's head is announced. */
   readonly #announcementsLeft = new Map<OriginId, number>();
   readonly #missing = new Map<OriginId, MissingVersions>();
-  /** Whether the announcement timer is set. It fires once more after the last head, so an empty map does not tell. */
+  /** Whether the announcement timer is set. It stays set for one more round after `#announcementsLeft` empties. */
   #isScheduled = false;
 
   constructor(config: GossipConfig) {
@@ -59,7 +60,7 @@ export class HeadGossip {
     return needsTimer;
   }
 
-  /** Returns the heads to announce now. Unless the result is empty, the caller must set the timer again. */
+  /** Unless the result is empty, the caller must set the timer again. */
   takeHeadsToAnnounce(headOf: (origin: OriginId) => number): Heads {
     const heads = new Map<OriginId, number>();
     for (const [origin, times] of this.#announcementsLeft) {
@@ -72,8 +73,8 @@ export class HeadGossip {
   }
 
   /**
-   * Records that `holder` has a version which is missing here. Returns the delay after which to call `pulls`, or
-   * undefined if that call is already scheduled.
+   * Records that `holder` has a version which is missing here. Returns the delay after which to call `takeDuePulls`,
+   * or undefined if that call is already scheduled.
    */
   noteMissing(origin: OriginId, head: number, holder: NodeId, now: Now): number | undefined {
     const missing = this.#missing.get(origin);

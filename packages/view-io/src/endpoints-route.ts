@@ -1,7 +1,7 @@
 /**
  * Serves `GET /v1/apps/:app/endpoints` from the agent's in-memory cache of apps (the view). The first request for a URL
- * goes through the web framework, and its response text is cached. Until the app changes, later requests take a direct
- * route that bypasses the framework, and only fills in the current age.
+ * goes through the web framework, and its response text is cached if the app exists. Until the app changes, later
+ * requests take a direct route that bypasses the framework, and only fills in the current age.
  */
 import type { IncomingMessage } from "node:http";
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";

@@ -39,13 +39,13 @@ export class OwnRegistrars {
     this.#kubernetesLeases = new KubernetesLeases(daemon.database.owners.self.worker);
   }
 
-  /** Renews a lease. The promise resolves once any resulting change has been written. */
+  /** The promise resolves once any resulting change has been written. */
   async renew(leaseName: string, report: RegistrarReport): Promise<void> {
     if (!isKubernetesLease(leaseName)) return this.#workerLeases.renew(leaseName, report);
     return this.#writeQueue.write(() => renewKubernetesLease(this.#daemon, this.#kubernetesLeases, leaseName, report));
   }
 
-  /** Releases a lease, and deletes its row. */
+  /** Stops tracking the lease, and deletes its row. */
   async release(leaseName: string, isForced = false): Promise<void> {
     // Releasing an expired lease would make its remaining machines healthy again. For a scheduler's lease, that throws
     // unless `isForced` is set.

@@ -66,7 +66,7 @@ export async function runOverSsh(
   });
 }
 
-/** Returns the step that installs the package at `path`. Throws `bad-request` unless the file is a Debian package. */
+/** Throws `bad-request` unless the local file at `path` is a Debian package. */
 export function packageInstallStep(path: string): Step {
   const hint = "Name Patina's .deb file. On hosts without apt, install Patina yourself, and leave out --install.";
   let input: Buffer;

@@ -1,7 +1,7 @@
 /**
  * A restore must not bring in writes that the cluster's members would reject. It therefore refuses a checkpoint that
- * comes from a revoked host or a replaced CA, or that has timestamps in the future. A refused checkpoint also has other
- * hosts' writes, and the restore may still rescue those.
+ * comes from a revoked host or a replaced CA, or that has timestamps in the future. A refused checkpoint is restored
+ * only if there is no alternative. It also has other hosts' writes, though, and the restore may still rescue those.
  *
  * This class decides which checkpoints to refuse, and whose writes to rescue. Its answers can change during a restore,
  * because revocations are rows that become known only as checkpoints are downloaded.

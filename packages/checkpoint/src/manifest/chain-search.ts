@@ -128,8 +128,10 @@ export class ChainSearch {
   }
 
   /**
-   * Returns the best chains whose tips the caller trusts. The caller may refuse a checkpoint from a revoked host, for
-   * example. Refusing C turns [base, A, B, C] into [base, A, B]. A refused checkpoint is not damaged, so it may stay
+   * Returns the best chains whose tips the caller trusts, or undefined if there are none, or if the search is for a
+   * single id. The caller may refuse a checkpoint from a revoked host, for example.
+   *
+   * Refusing C turns [base, A, B, C] into [base, A, B]. A refused checkpoint is not damaged, so it may stay
    * inside a chain: refusing only B changes nothing, because the trusted agent that took C already had B's writes.
    */
   async branchesExcludingTips(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {

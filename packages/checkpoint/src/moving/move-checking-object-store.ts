@@ -2,7 +2,7 @@
  * Wraps an object store, and fails requests once the fleet has moved its backups to another store. `patina fleet
  * move-store` leaves a "move marker" in the old store, in the folder `sealing/`. That folder holds the store's
  * encryption key, so every process lists it before using the store. The wrapper finds the marker in that listing, and
- * ordinary requests need no check of their own.
+ * ordinary requests need no check of their own. Only a restore's records are checked on every read and write.
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";

@@ -23,7 +23,7 @@ export interface ReplyLayout {
 
 export class RecordSelector {
   readonly #recordsMax: number;
-  /** Reports how many machines a response has omitted. */
+  /** Reports how many machines were not selected. Records that merely do not fit in the response are not counted. */
   readonly #onLeftOut: (machines: number) => void;
   readonly #rng = new Rng(newSeed());
   readonly #srvSubsets: SrvSubsets;

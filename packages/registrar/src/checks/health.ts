@@ -156,7 +156,7 @@ export class HealthChecks {
     return [...this.#checksByKey.values()];
   }
 
-  /** Returns the reason why a service, or `WHOLE_WORKER`, is in maintenance mode, or undefined if it is not. */
+  /** `id` is a service's id, or `WHOLE_WORKER`. Returns undefined outside maintenance mode. */
   maintenanceReasonOf(id: string): string | undefined {
     const kept = this.#options.keptMaintenance?.get(id);
     if (kept !== undefined) return `(ending it needs --consul) ${kept}`;
@@ -189,7 +189,7 @@ export class HealthChecks {
     for (const [key, { running }] of ttlChecks) {
       const result = { status, output: output.slice(0, running.check.outputCharsMax) };
       const ttlMs = running.check.intervalMs;
-      this.#options.reports.setAndSaveIfNewStatus(key, result, ttlMs); // Saves the report, so that it survives a restart.
+      this.#options.reports.setAndSaveIfNewStatus(key, result, ttlMs);
       running.report(result);
     }
     return ttlChecks.length > 0;

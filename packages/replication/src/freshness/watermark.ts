@@ -3,9 +3,9 @@
  * writes. The member is regularly asked for its latest version (transaction number), and responds with an
  * "announcement". The arrival of the announced version is the "proof" that lets the watermark advance. For example:
  *
- *   10.0 s   `noteAsked`   a request is sent, so a proof is outstanding
- *   10.1 s   `queueAnnouncement`    the member responds "version 42", but this replica has only 41
- *   11.0 s   `advance`     version 42 has arrived: the watermark becomes 10.0 s, and nothing is outstanding
+ *   10.0 s   `noteAsked`           a request is sent, so a proof is outstanding
+ *   10.1 s   `queueAnnouncement`   the member responds "version 42", but this replica has only 41
+ *   11.0 s   `advance`             version 42 has arrived: the watermark becomes 10.0 s, and nothing is outstanding
  */
 import type { HeldVersions, OriginId } from "@patina/base";
 
@@ -41,7 +41,7 @@ export class Watermark {
   outstandingSinceMs: number | undefined;
   /** When the oldest outstanding request was sent. A paused process sends its request after the proof became due. */
   firstAskedMs: number | undefined;
-  /** When the watermark last moved, or a missing version arrived. */
+  /** The last time that the watermark moved noticeably, a missing version arrived, or a new wait for a proof began. */
   progressMs = -Infinity;
 
   /** Whether the member last reported that its own replica is out of date. Only callers use this field. */

@@ -4,9 +4,11 @@
  * Suppose that host A writes a row, and host B overwrites it. Peers keep only current rows, so they then send A's
  * transaction (version) without the row, and this replica is "incomplete" until B's version arrives. If B is destroyed
  * and no peer can send that version, the row may still be in some peer's tables. This replica looks for it by merging
- * peers, which means copying all their rows. One complete peer can be enough. Failing that, it merges all members.
+ * peers, which means copying all their rows. One complete peer can be enough. Failing that, it merges all members,
+ * or √N of the N members of a large cluster, which also counts as `all`.
  *
- * The caller repeatedly calls `advanceAndPickPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
+ * The caller repeatedly calls `advanceAndPickPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends
+ * the repair.
  */
 import {
   coversHeads,
@@ -156,7 +158,6 @@ export class LostWriterRepair {
 
   // Normal replication continues during a repair, and reports what it learns through the methods below.
 
-  /** Records whether a peer is complete. */
   setPeerComplete(peer: NodeId, isComplete: boolean): void {
     if (!isComplete) return void this.#completePeers.delete(peer);
     // A peer that has just become complete is worth merging again.

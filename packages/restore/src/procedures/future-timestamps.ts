@@ -30,8 +30,8 @@ export async function presentMs(objects: ObjectStore): Promise<number> {
 }
 
 /**
- * Throws `bad-request` for a future time. It would select the latest checkpoint, which contains the very mistake that
- * the operator wants to revert.
+ * Throws `bad-request` for a time more than `AHEAD_MS_MAX` ahead. Such a time would select the latest checkpoint,
+ * which contains the very mistake that the operator wants to revert.
  */
 export async function assertTimeNotInFuture(objects: ObjectStore, which: string | undefined): Promise<void> {
   const atMs = which === undefined ? undefined : await timeOf(objects, which);
@@ -83,10 +83,7 @@ async function hasFutureTimestamps(agent: RunningAgent, nowMs: number): Promise<
   return typeof hlc === "string" && isFutureTimestamp(BigInt(hlc), nowMs);
 }
 
-/**
- * Lowers the future timestamps in `database`, which was restored with the options `restore`. Returns false if it has
- * none.
- */
+/** `database` was restored with the options `restore`. Returns false if it has no future timestamps. */
 export async function lowerFutureTimestamps(
   restore: RestoreState,
   { database, branches }: { readonly database: string; readonly branches: readonly Chain[] },

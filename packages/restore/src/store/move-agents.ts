@@ -45,7 +45,10 @@ export async function requireSwitchableAgents(
   return running;
 }
 
-/** Each agent writes an object with its own credentials and the new key, and the command reads it. */
+/**
+ * Performs the step `check`. Each agent writes a probe with its own credentials and the new store's key file. Throws
+ * unless the command can read every probe back.
+ */
 export async function checkAccess(
   running: readonly RunningHost[],
   to: StoreAccess,
@@ -68,7 +71,7 @@ export async function checkAccess(
   });
 }
 
-/** Has an agent carry out one step of the move. After `check`, `probe` is the key of the object that it wrote. */
+/** Has an agent carry out one step of the move. After `check`, `probe` is the name of the object that it wrote. */
 export async function requestStep(
   { api }: RunningHost,
   name: "check" | "pause" | "switch",

@@ -45,7 +45,7 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
     client.request(urlOf(API.listInstances, { path: { app }, query }), { accept: [404] });
   return {
     async status() {
-      const [{ generation }, isReady] = await Promise.all([client.call(API.getBorder), readinessOf(client)]);
+      const [{ generation }, isReady] = await Promise.all([client.call(API.getBorder), fetchIsReady(client)]);
       return isReady ? { generation } : { generation, behind: true };
     },
     async read(app, { wait, wait_ms: waitMs = 0 }) {
@@ -92,7 +92,7 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
   return {
     async status() {
       const listing = client.call(API.listRegions);
-      const [listed, isReady] = await Promise.all([listing, readinessOf(client)]);
+      const [listed, isReady] = await Promise.all([listing, fetchIsReady(client)]);
       const regions = listed.regions.map(({ region, location }) =>
         location === undefined ? { region } : { region, location },
       );
@@ -111,7 +111,7 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
   };
 }
 
-async function readinessOf(client: PatinaClient): Promise<boolean> {
+async function fetchIsReady(client: PatinaClient): Promise<boolean> {
   return (await client.call(API.getReadiness)).ready;
 }
 

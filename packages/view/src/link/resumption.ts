@@ -19,6 +19,7 @@ export class Resumption {
   readonly inFlight = new Set<string>();
   /** When the apps that have yet to arrive were last known to be current. Undefined once all have arrived. */
   interruptedAtMs: number | undefined;
+  /** The apps that have yet to be requested again. */
   #queue: string[] = [];
   #hasSender = false;
   readonly #inFlightMax: number;

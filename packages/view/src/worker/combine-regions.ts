@@ -17,7 +17,7 @@ export function combineRegions(
   const missing = [...others.missing];
   if (own.failure !== undefined) missing.unshift({ region: own.name, reason: own.failure });
   const knowsWhereAppMayRun = others.isWhole === true;
-  // A region is not whole if the app is so large that the region has left out machines or values.
+  // If the app is very large, a region may have left out machines or values, which also makes the result incomplete.
   const complete = knowsWhereAppMayRun && missing.length === 0 && regions.every(hasAllMachineData);
   if (regions.length > 0) return { app, result: "found", complete, regions, missing };
   return { app, result: complete ? "absent" : "unknown", complete, regions, missing };

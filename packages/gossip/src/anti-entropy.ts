@@ -40,21 +40,21 @@ export class AntiEntropy {
   }
 
   /**
-   * Counts a round, and returns whether to skip it because the cluster has been idle for a long time. `hasNews` ends
-   * the idle period, for example after a new version or a difference from a peer.
+   * Returns true if the round should be skipped because the cluster has been quiet for a long time. `hasNews` ends the
+   * quiet period, for example after a new version or a difference from a peer.
    */
   countRoundAndCheckSkip(hasNews: boolean): boolean {
     const { quietAfterRounds, quietRoundsPerSync } = this.#config;
     const isQuiet = !hasNews && this.#round === undefined;
     this.#quietRounds = isQuiet ? this.#quietRounds + 1 : 0;
     if (this.#quietRounds <= quietAfterRounds) return false;
-    // An idle cluster still runs one round in every `quietRoundsPerSync`.
+    // A quiet cluster still runs one round in every `quietRoundsPerSync`.
     return this.#quietRounds % quietRoundsPerSync !== 0;
   }
 
   /**
-   * Picks the peer for the next round: half the time a random peer that answers, half the time the one tried least
-   * recently. Undefined while a round is in progress.
+   * Picks a peer and begins a round with it: half the time a random peer that is not silent, half the time the peer
+   * tried least recently. Returns undefined if the last round is still waiting, or if no peer is connected.
    */
   pickPeer(connected: readonly NodeId[], now: Now): NodeId | undefined {
     if (this.#round !== undefined) {
@@ -69,14 +69,14 @@ export class AntiEntropy {
     return peer;
   }
 
-  /** Starts a round. It is also called out of turn, for a peer that has just connected or has more to send. */
+  /** This is also called out of turn, for a peer that has just connected or has more to send. */
   beginRoundWith(peer: NodeId, now: Now): void {
     this.#triedMs.set(peer, now.monotonicMs);
     const isAwaited = !this.#silentPeers.has(peer);
     this.#round = isAwaited ? { peer, untilMs: now.monotonicMs + this.#config.syncTimeoutMs } : undefined;
   }
 
-  /** Ends the round with this peer. */
+  /** Called when a peer has responded to the comparison, which ends the round. Missing versions are fetched later. */
   onAnswer(peer: NodeId, now: Now): void {
     this.#triedMs.set(peer, now.monotonicMs);
     this.#silentPeers.delete(peer);
@@ -88,7 +88,7 @@ export class AntiEntropy {
     this.#openRequests.add(peer, wants, now, timeoutMs);
   }
 
-  /** Called when a peer has finished a response. A peer responds in order, so that ends its oldest request. */
+  /** Called when a peer has finished sending requested versions. It responds in order, so its oldest request ends. */
   onRepaired(peer: NodeId): void {
     this.#openRequests.closeOldest(peer);
   }

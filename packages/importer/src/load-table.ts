@@ -67,7 +67,8 @@ export async function loadTable(options: LoadOptions): Promise<LoadState> {
     }
   } catch (thrown) {
     if (options.isStopped()) return loading.state; // Stopping closes the input, which can cause this error.
-    await loading.send(); // Import the rows before a read error. After a failed request, the batch is empty.
+    // If reading failed, import the rows read so far. If a request failed, the batch is empty, and nothing is sent.
+    await loading.send();
     throw thrown;
   }
   await loading.send();
@@ -98,8 +99,10 @@ class TableLoad {
   /** Adds a row to the batch, and sends the batch once it is full. */
   async take(line: SourceLine): Promise<void> {
     if (this.#options.isStopped()) return;
+    // An unreadable row (`problem`) either aborts the import, or joins the batch to be reported as rejected.
     if (line.problem !== undefined && this.#stopsAtInvalidRow) throw line.problem;
     this.#batch.push(line);
+    // The batch holds each row both as JSON and as its original text. Count the longer form, plus a line feed.
     this.#batchBytes += Math.max(line.bytes.length, line.source.length) + 1;
     if (this.#batch.length >= BATCH_ROWS || this.#batchBytes >= BATCH_BYTES) await this.send();
   }

@@ -41,6 +41,7 @@ export function planResolve(
     regions: options.regions,
     asks: hasFirstRound ? firstRound.asks : secondRound.asks,
     fallback: hasFirstRound ? secondRound.asks : [],
+    // The regions that will not be asked. The result uses their routes in place of a response, or reports them missing.
     ...describeOmittedRegions(view, { routes, wanted, firstRound, secondRound }),
     complete: view.complete && view.regions.size > 0, // A map that knows no region cannot prove that an app is absent.
     requireLive: options.requireLive ?? false,
@@ -89,7 +90,8 @@ function planProbes(
     .filter(({ region, grade }) => {
       const isMapUnreliable =
         grade !== "fresh" || isMapMissingAppsOf(view, region) || view.isIndexUnreliable?.(region) === true;
-      const awaitsWrite = wait !== undefined; // The client's write may not have reached the map yet.
+      // With `wait`, the client asks to see a recent write. That write may have started the app in any region.
+      const awaitsWrite = wait !== undefined;
       return !view.complete || isMapUnreliable || awaitsWrite;
     });
 }

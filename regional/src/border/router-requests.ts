@@ -50,7 +50,7 @@ export function auditRequest(
   };
 }
 
-/** The region's "standing" is the age and the sender of its last heartbeat at a router. */
+/** Reads the age and the sender of the region's last heartbeat at a router. The state machine calls them `standing`. */
 export function lastHeartbeatRequest(
   client: GlobalClient,
   { to }: Effect<"read-standing">,

@@ -80,7 +80,8 @@ export class RegionAppStates {
     const { name, generation } = database.cluster; // The generation rises with each restore of the region.
     this.#startTrackingOnce();
     const { hasSynced } = daemon;
-    this.#moveDeadlines.recordNextDeadline(database, app); // `#tick` announces the app when one of its move records gets too old.
+    // `#tick` announces the app when one of its move records gets too old.
+    this.#moveDeadlines.recordNextDeadline(database, app);
     // The placement's `class` says whether the app is serving or on standby here. An unknown app has no placement.
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
@@ -100,7 +101,7 @@ export class RegionAppStates {
     const { database } = daemon;
     // To fit a large app into memory, the cache may drop long values from its rows (`isShortened`), or omit machines.
     const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.currentRows(app);
-    // The reasons to avoid some machines, such as a worker that is down or drained.
+    // For example, a machine's worker may be down or drained.
     const unavailable = availability.reasonsToAvoid(cachedMachines, workerColumns(database));
     // A reply has its own limit on the number of machines, which may omit further machines.
     const machines = truncateMachines(
@@ -152,7 +153,10 @@ export class RegionAppStates {
 
   // The rest of the class detects changes, and announces them.
 
-  /** The listener is called with an app that may have changed, or with undefined for all. */
+  /**
+   * The listener is called with an app that may have changed, or with undefined for all. `kind` is `age` if the
+   * machines are the same, and only the age of their data has changed.
+   */
   onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void {
     this.#listeners.add(listener);
   }

@@ -23,7 +23,10 @@ export class WorkersWithMachines {
     this.#last = undefined;
   }
 
-  /** Returns those of `workers` that have machines. `workers` is called only if the cache has expired. */
+  /**
+   * Returns those of `workers` that have machines. Until the cache expires, it returns the previous result without
+   * calling `workers`, so an instance must always be asked the same question.
+   */
   among(workers: () => readonly string[]): readonly string[] {
     const nowMs = this.#daemon.now().monotonicMs;
     if (this.#last === undefined || nowMs - this.#last.atMs >= READ_EVERY_MS)

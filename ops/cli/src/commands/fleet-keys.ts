@@ -63,8 +63,8 @@ async function renew(flags: BundleFlags & { readonly region?: string }): Promise
     const mayHostsRejectNewCa = nextRotationRound(fleet, each) === "use";
     if (!mayHostsRejectNewCa) await fleet.renewOperatorCertificate(each);
   }
-  const renewed = machines.filter((each) => clusters.includes(each.cluster));
-  await distributeBundles(fleet, renewed, flags, { isRenewed: true });
+  const hosts = machines.filter((each) => clusters.includes(each.cluster));
+  await distributeBundles(fleet, hosts, flags, { isRenewed: true }); // The flag forces a new certificate for each host.
 }
 
 /** Bundles need the backup store's key and the saved environment variables. Loading either throws if it is unusable. */

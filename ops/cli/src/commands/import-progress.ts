@@ -94,12 +94,12 @@ class Lines implements ImportProgress {
   constructor(
     everyMs: number,
     bytes: number | undefined,
-    say: (line: string) => void,
+    print: (line: string) => void,
     text: (figures: ImportStats) => string,
   ) {
     this.#everyMs = everyMs;
     this.#bytes = bytes;
-    this.#print = say;
+    this.#print = print;
     this.#text = text;
   }
 

@@ -27,7 +27,7 @@ export async function gatherStatusIndirectly(
   const tunnelOrSocket = entryAgentOf(fleet)?.through;
   const unreached = { agents: unreachedCount, seenBy: report?.by, isUnasked: isLocalSocket(tunnelOrSocket) };
   return {
-    // The figures are the cluster's row in the table. The warnings are derived from the facts.
+    // `patina status` prints `figures` as the cluster's row in its table, and derives its warnings from `facts`.
     figures: mergeFigures(direct, report, { reached: reachable.length, unreached: unreachedCount }),
     facts: { ...mergeFacts(direct.facts, report?.facts), unreached },
     up: direct.up,

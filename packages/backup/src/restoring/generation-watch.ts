@@ -39,7 +39,7 @@ export interface GenerationWatchOptions {
 const TICK_MS = 30_000;
 /**
  * One poll in this many is a full check. A full check costs twelve times as much as a cheap poll. In return, it also
- * finds a generation whose record is lost, or whose number is not the next because `region readmit` skipped numbers.
+ * finds a generation whose record is lost, or whose number is not the next (`patina region readmit` skips numbers).
  */
 const LISTING_EVERY = 40;
 /** The most polls per tick in the whole cluster, which is about one a second. In larger clusters, agents skip ticks. */

@@ -52,7 +52,8 @@ async function perform(request: MaintenanceRequest): Promise<unknown> {
     case "start-over-other":
       return restartLogOfOtherFile(request.path);
     case "scrub": {
-      const { scrub } = await import("@patina/database"); // Loaded on demand, since most agents only write the log back.
+      // The code that checks rows is loaded on demand, since most agents only write the log back.
+      const { scrub } = await import("@patina/database");
       return { findings: scrub(db) };
     }
     case "read-bucket": {
@@ -67,7 +68,7 @@ function writeBack(): WrittenBack {
   let mustStartOver = false;
   try {
     const pages = catchUpWithWriters();
-    // While a reader still needs old pages, the log cannot start over, so blocking writers would be useless.
+    // While a reader still needs old pages, the log cannot restart, so the main thread need not pause for `start-over`.
     mustStartOver = writeBackUpTo(pages);
     return { mustStartOver };
   } finally {

@@ -1,7 +1,7 @@
 /**
  * Writes a diagnostic file when the main thread is blocked ("wedged"), just before the watchdog aborts the process. It
- * runs in the membership thread. The file has the main thread's stack, if that thread is running JavaScript, its last
- * input, and the last row that it merged.
+ * runs in the membership thread. The file records the main thread's last input, and the last row that it merged. If
+ * the main thread is blocked in JavaScript, the file also has its stack.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { Session } from "node:inspector";
@@ -23,7 +23,7 @@ interface CallFrame {
   readonly location: { readonly scriptId: string; readonly lineNumber: number };
 }
 
-/** Writes `wedged-TIME.json` into `dir`, prints its path to standard error, and returns it. */
+/** Writes `wedged-TIME.json` into `dir`, prints its path to standard error, and returns the path. */
 export async function writeBlockedThreadReport(dir: string, wedgedMs: number, activity: LastActivity): Promise<string> {
   const record = {
     at: new Date(systemNow().wallMs).toISOString(),

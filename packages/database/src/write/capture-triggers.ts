@@ -17,18 +17,22 @@ export const TOUCH = "_patina_touch";
 export const EVENT = {
   /** A row was inserted or updated. */
   written: 0n,
-  /** A row has left its key. The details are its clock columns, its app, its owner and its hidden columns. */
+  /** A row was deleted, or moved to another key. The details are its clock, app, owning worker and hidden columns. */
   gone: 1n,
   /** An UPDATE of the key has moved a row to this key. */
   movedHere: 2n,
   /** The detail of these two is the previous app or owner. */
   appChanged: 3n,
   ownerChanged: 4n,
-  /** Before and after an INSERT, only in tables whose keys SQLite would generate. */
+  /**
+   * In a table whose key is the rowid, an INSERT reports these two instead of `written`. Comparing the key before and
+   * after the INSERT shows whether SQLite has generated the key, which Patina rejects.
+   */
   inserting: 5n,
   inserted: 6n,
 } as const;
 
+/** An empty WHEN clause. */
 const ALWAYS = "";
 
 export function createTriggers(db: Database, table: Table, index: number): void {
@@ -76,7 +80,7 @@ function oldValue(column: string | undefined): string {
 }
 
 function afterUpdateOf(table: Table, columns: readonly string[]): string {
-  // An INTEGER PRIMARY KEY is the rowid, which has other names too.
+  // An INTEGER PRIMARY KEY is the rowid, so `SET rowid = …` changes it too, unless a real column has that name.
   const rowids = ["rowid", "oid", "_rowid_"].filter((name) => !table.writable.has(name));
   return `AFTER UPDATE OF ${[...columns, ...rowids].map(quoteName).join(", ")}`;
 }

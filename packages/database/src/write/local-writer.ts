@@ -1,6 +1,6 @@
 /**
- * Commits the writes of this agent's clients. A group of writes shares one durable SQLite transaction, and each write
- * runs in a savepoint, so that it can fail without affecting the others.
+ * Commits the writes of this agent's clients. A group of writes shares one durable SQLite transaction, and savepoints
+ * let one write fail without affecting the others. A group that is unlikely to fail is first tried without savepoints.
  */
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -37,11 +37,12 @@ export class LocalWriter {
     const { origins, self, captured, plain, limits } = this.#parts;
     const hasUserSql = writes.some(({ kind }) => kind === "statements");
     const connection = hasUserSql ? captured : plain;
-    // `confirmTriggers` notes which triggers are committed, which can only be checked outside a transaction.
+    // A table's triggers are created inside the first transaction that needs them, so a rollback removes them again.
+    // Between transactions, note which triggers have survived, so that statements need not keep checking for them.
     if (hasUserSql) this.#parts.statements.confirmTriggers();
     const work = (db: Database): WriteOutcome[] => {
-      // Rows name their writer (origin) by a local number, which `getOrAssignIndex` assigns on first use. Assign this agent's
-      // number before any savepoint, so that a failed write cannot roll the number back.
+      // Rows name their writer (origin) by a local number. Assign this agent's number before any
+      // savepoint, so that a failed write cannot roll the number back.
       origins.getOrAssignIndex(self, db);
       return writes.map((write) => this.#runInSavepoint(connection, write, wallMs));
     };

@@ -55,5 +55,5 @@ function recordIfAppChanged(row: PendingRow, hlc: Hlc): void {
   // If the row was deleted and is now recreated, only its tombstone names the old app.
   const isRecreated = row.hasTombstone && tableRows.table.appColumn !== undefined;
   const oldApp = isRecreated ? tableRows.tombstone(keyBytes)?.app : row.appBefore;
-  tableRows.recordIfRowLeftApp(oldApp, tableRows.appOf(key, values), hlc); // Does nothing if both apps are the same.
+  tableRows.recordIfRowLeftApp(oldApp, tableRows.appOf(key, values), hlc);
 }

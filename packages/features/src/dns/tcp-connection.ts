@@ -1,7 +1,7 @@
 /**
  * Serves one TCP connection of the DNS server, on which each message is preceded by a two-byte length. `onMessage`
- * answers the messages, and may hold a query until it has the data. The connection is closed when it is idle or the
- * client has closed its side, but not while one of its queries is held.
+ * answers the messages, and may keep a query waiting for its data. The connection is closed when it is idle or the
+ * client has closed its side, but not while one of its queries is waiting.
  */
 import type { Socket } from "node:net";
 import { unmapped } from "@patina/system";
@@ -16,7 +16,7 @@ const UNREAD_BYTES_MAX = 1 << 16;
 /** The sender of a query, over UDP or TCP. */
 export interface Caller extends Arrival {
   send(reply: Buffer): void;
-  /** For TCP only: tracks how many of the connection's queries are being held. */
+  /** For TCP only: tracks how many of the connection's queries are waiting for their data. */
   countWaiting?(change: 1 | -1): void;
 }
 

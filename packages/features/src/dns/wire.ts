@@ -30,6 +30,7 @@ export function pointerTo(offset: number): Bytes {
   return u16(POINTER | offset);
 }
 
+/** Points to the name that the client asked for, which directly follows the header. */
 export const QUESTION_NAME = pointerTo(HEADER_BYTES);
 
 /** Returns undefined if the name is not valid in DNS, because it is too long or has an empty or overlong label. */
@@ -48,7 +49,7 @@ export function decodeName(name: Bytes): string {
   return Buffer.from(labels.join("."), "latin1").toString();
 }
 
-/** Encodes a record. `owner` is its name or a pointer, or is empty if the caller prepends the name later. */
+/** `owner` is the record's name or a pointer, or is empty if the caller prepends the name later. */
 export function encodeRecord(owner: Bytes, type: number, ttlSeconds: number, data: Bytes): Bytes {
   // `join` produces a flat string. `+` would keep the parts separate, and every reply would have to walk them again.
   return [owner, u16(type), u16(CLASS.IN), u32(ttlSeconds), u16(data.length), data].join("");

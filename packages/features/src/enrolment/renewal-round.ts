@@ -39,7 +39,7 @@ export class RenewalRounds {
   readonly #dir: string;
   readonly #rng: Rng;
   readonly #stopSignal: AbortSignal;
-  /** The signers that were running at the last check. */
+  /** The signers that were running at the last poll or round. */
   #knownSigners: readonly string[] = [];
 
   constructor(daemon: Daemon, dir: string, rng: Rng, stopSignal: AbortSignal) {
@@ -49,7 +49,7 @@ export class RenewalRounds {
     this.#stopSignal = stopSignal;
   }
 
-  /** Whether a signer has appeared since the last check. It also updates `#knownSigners`. */
+  /** Whether a signer has appeared since the last poll or round. */
   pollForNewSigner(): boolean {
     try {
       const before = this.#knownSigners;
@@ -118,6 +118,7 @@ export class RenewalRounds {
     const { credentials, keyring } = await this.#readOwnKeys();
     const answer = await callSigner(this.#buildRequest(url, credentials));
     const issued = API.renew.answer().parse(answer);
+    // During a key rotation, a signer may have older gossip keys than this host. Those must not replace the newer keys.
     if (isEarlierRing(parseKeyring(issued.keyring, url), keyring))
       throw new Error(`${url} has not received the latest keys from \`patina fleet rotate\``);
     storeIssued(this.#dir, issued, credentials.key);

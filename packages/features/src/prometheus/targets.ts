@@ -1,8 +1,8 @@
 /**
  * Converts machines from the catalog (the agent's in-memory list of machines) into scrape targets with labels, for
- * Prometheus' HTTP service discovery. If a relevant region's machines are not known, it throws rather than return a
- * partial list. Prometheus keeps its last list after an error, whereas it would stop scraping any machine that is left
- * out.
+ * Prometheus' HTTP service discovery. Prometheus keeps its last list after an error, but stops scraping any machine
+ * that a list omits. If a relevant region's machines are not known, this file therefore throws instead of returning a
+ * partial list. The exception is a region that stays unreachable, which must not block the other regions' updates.
  */
 import { AppError } from "@patina/base";
 import { type Catalog, defaultCatalogLimits } from "@patina/view";

@@ -3,8 +3,8 @@
  * every router. Each entry has the reason, and the row's last valid value, which the map keeps serving. Entries are
  * plain data, so that they can be saved across a restart.
  *
- * A row that was being applied when the process crashed is a "suspect". It stays in quarantine until it changes, even
- * if it looks valid.
+ * A row that was being applied when the process crashed is a "suspect". Even if it looks valid, it stays in
+ * quarantine until it changes or an operator clears the suspects.
  */
 import type { Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
@@ -45,7 +45,7 @@ export class Quarantine {
     return this.#rows.size;
   }
 
-  /** The total number of rows ever quarantined. */
+  /** How often a row was quarantined since startup. A row counts again if its state or reason changes. */
   get total(): number {
     return this.#total;
   }
@@ -99,7 +99,7 @@ export class Quarantine {
     return this.#rows.size === 0 ? undefined : this.#rows.get(idOf(row));
   }
 
-  /** Lets all rows be processed again, on an operator's request. */
+  /** Lets the router try to apply the suspect rows again, on an operator's request. */
   clearSuspects(): void {
     this.#suspects.clear();
   }

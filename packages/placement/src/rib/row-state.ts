@@ -36,15 +36,15 @@ export function appsOfEntry(entry: string): string[] {
 }
 
 /**
- * Given the entries that were in progress at a crash, returns those to quarantine: all of them if they are rows of one
- * app, or heartbeat rows, and otherwise none. A batch does not show which row was at fault. The next start applies its
- * apps one at a time, so that a second crash does.
+ * Given the entries that were in progress at a crash, returns those to quarantine. If all are rows of the same app, or
+ * all are heartbeat rows, it returns them all. Otherwise it returns none, because the faulty app is unknown. After a
+ * crash in a batch, the next start applies the batch's apps one at a time, so that a second crash identifies the app.
  */
 export function suspectsIn(entries: readonly string[]): readonly string[] {
   const fields = entries.map(fieldsOf);
-  const owners = new Set(fields.map(([table, app]) => JSON.stringify([table, app])));
+  const tableAndAppPairs = new Set(fields.map(([table, app]) => JSON.stringify([table, app])));
   const [firstKind] = fields[0] ?? [];
-  return owners.size === 1 && firstKind !== BATCH ? entries : [];
+  return tableAndAppPairs.size === 1 && firstKind !== BATCH ? entries : [];
 }
 
 function fieldsOf(entry: string): readonly unknown[] {

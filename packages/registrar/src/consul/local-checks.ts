@@ -20,6 +20,7 @@ export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
     .filter(({ source }) => source !== "docker")
     .map(({ serviceId, running: { check, result } }) => {
       const listed = checkOf(node, check.id, result.status, services.get(serviceId));
+      // A check of the node itself has `WHOLE_WORKER` in place of a service id.
       const Name = check.name || (serviceId === WHOLE_WORKER ? check.id : listed.Name);
       return { ...listed, Name, Notes: check.notes, Output: result.output, Type: check.kind };
     });

@@ -74,6 +74,7 @@ export async function waitForRouters(fleet: Fleet, plan: RestorePlan): Promise<s
 async function isBehind({ api }: FleetAgent, fleet: Fleet, { cluster, generation }: RestorePlan): Promise<boolean> {
   const router = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
   try {
+    // If the global index itself was restored, the router has caught up once its index matches the regions' apps.
     if (cluster === GLOBAL_CLUSTER) return !isIndexCorrect(await checkIndex(fleet, router));
     const known = (await regionsAt(router)).find(({ region }) => region === cluster);
     return known === undefined || known.generation < generation || known.circuit === "open";

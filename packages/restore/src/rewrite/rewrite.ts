@@ -1,10 +1,10 @@
 /**
  * Writes an earlier state of rows back to a running cluster. Both `patina region undo` and `patina salvage replay` use
- * it. Each row is written by the agent of the worker that owns it:
+ * it. A row is normally written by the agent of the worker that owns it (see `chooseWriters` for the exceptions):
  *
  *   1. Compare all rows, and record those that differ in a plan.
  *   2. Group them into "shares", one for each table and owner, and have the operator confirm the counts.
- *   3. Ask every owner whether it would accept the writes.
+ *   3. Ask each share's agent whether it would accept the writes.
  *   4. Write each share in small transactions. An agent skips any row that has a newer write.
  *
  * No transaction spans agents, so the operation is not atomic. Every foreseeable failure is therefore checked before
@@ -54,6 +54,7 @@ const WRITE_WITHIN_MS = 20_000;
 const ATTEMPTS_MAX = 5;
 const RETRY_AFTER_MS = 1000;
 const TRANSIENT_ERRORS: readonly ErrorCode[] = ["agent-unreachable", "not-ready", "too-many", "store-busy"];
+/** The most shares that an error message lists. */
 const NAMED_MAX = 10;
 
 /**
@@ -69,7 +70,7 @@ export async function rewrite(
   try {
     for await (const wanted of tables) await addDifferencesToPlan(cluster, wanted, plan);
     const writers = chooseWriters(cluster, plan, options);
-    await options.confirm?.(plan.difference(0));
+    await options.confirm?.(plan.difference(0)); // Only the counts, without example rows.
     if (options.mayWrite) await writeAll(writers, plan, options);
     return plan.difference(options.shownMax);
   } finally {
@@ -87,6 +88,7 @@ function chooseWriters({ agents, reader, generation }: LiveCluster, plan: Plan, 
   if (options.absentOwners === "stand-in") return writers;
   const absent = writers.filter(({ isStandIn }) => isStandIn);
   if (absent.length > 0 && options.mayWrite && options.absentOwners === "refuse") throw ownersAbsent(absent);
+  // Skip each of these shares from its first row on. A dry run does so even with `refuse`, and reports the rows.
   for (const share of absent) plan.markRestUnwritten(share, 0, "owner-absent", `no agent of ${share.owner} answers`);
   return writers.filter(({ isStandIn }) => !isStandIn);
 }

@@ -3,7 +3,7 @@
  * the data that the subscriber has not acknowledged. The more urgent a message is, the further it may exceed the
  * window, so that a small change overtakes bulk data on a slow connection:
  *
- * - A piece of a long message needs room within the window.
+ * - A long message is sent in pieces. A piece needs room within the window, unless short messages are starving it.
  * - The initial load of a subscriber to all apps may exceed the window by half of `HEADROOM_CHARS`.
  * - Any other update may exceed it by `HEADROOM_CHARS`.
  */
@@ -13,7 +13,7 @@ import type { SendWindow } from "./window.js";
 const HEADROOM_CHARS = 64 << 10;
 
 export class PacedOutput {
-  /** Undefined for a subscriber of 0.2.0, which sends no acknowledgements. */
+  /** Undefined for a subscriber that runs release 0.2.0, which sends no acknowledgements. */
   window: SendWindow | undefined;
   readonly #output: FeedOutput;
   #charsSincePiece = 0;

@@ -2,8 +2,9 @@
  * Gets each region's answer when a client asks a router where an app runs (`/placement`). For each region, it takes the
  * first of these options that applies:
  *
- * 1. Use the app's state (`part`) from the cache of the connection (link) to the region.
- * 2. Skip the region if it is timing out. If fra is down, the client gets iad's machines without waiting for fra.
+ * 1. If the client accepts cached data, use the app's state (`part`) that the connection (link) to the region holds.
+ * 2. Skip a region that is timing out, unless the client would then get nothing. If fra is down, the client gets iad's
+ *    machines without waiting for fra.
  * 3. Send the region a request.
  */
 import type { PlannedRequest, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
@@ -130,15 +131,15 @@ export class RegionAsker {
       const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
       return this.#unreachableAnswer(plan, ask, reply?.failure ?? whyNoState);
     }
-    // A state from before the region's last restore does not count as an answer.
-    const replacedReason = whyOutdatedByRestore(ask, reply.part);
-    if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
+    const whyOutdated = whyOutdatedByRestore(ask, reply.part);
+    if (whyOutdated !== undefined) return this.#unreachableAnswer(plan, ask, whyOutdated);
     const ages = {
       linkMs: 0, // The agent has just responded, so this router does not lag behind it.
       heldMs: nowMs - arrivedMs, // How long the state has been in this router's cache.
       staleMs: replicaLagMs, // The agent's lag behind the rest of its region.
     };
-    // The client expects whole rows, so `flagIncompleteRows` flags the state if its rows are incomplete.
+    // "rows" means that the client expects all columns. `ownsAwaitedWrite` is true if the write that the client waits
+    // for was made in this region, and the agent has waited for it.
     return liveAnswer(ask.region, flagIncompleteRows("rows", reply.part), ages, ownsAwaitedWrite);
   }
 

@@ -76,8 +76,8 @@ export function readRanges(reader: ByteReader, spansMax: number): Ranges {
 }
 
 /**
- * Truncates each holding so that it has at most `spansMax` gaps, which is all that a peer's decoder accepts. The peer
- * then believes that the later versions are not held, and at worst sends them again.
+ * A peer's decoder accepts at most `spansMax` gaps per holding. After the truncation, the peer believes that the later
+ * versions are not held, and at worst sends them again.
  */
 export function truncateToMaxGaps(holdings: Holdings, spansMax: number): Holdings {
   if ([...holdings.values()].every(({ gaps }) => gaps.spanCount <= spansMax)) return holdings;

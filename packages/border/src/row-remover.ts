@@ -1,6 +1,9 @@
 /**
- * Removes the rows of vanished apps from the global index, cautiously. A row first waits for a hold-down period, in
- * case its app is only restarting, and is then due. If too many rows are due at once, a brake holds them all.
+ * Removes the rows of vanished apps from the global index, cautiously. A row has `isObserved` set while its app exists
+ * in the region. Two separate safeguards delay its removal:
+ *
+ * 1. Unless the app was deleted on purpose, the row waits for a "hold-down" period, in case the app is only restarting.
+ * 2. The row is then "due". If too many rows are due at once, a brake blocks them all, and they are reported as `held`.
  *
  * `PendingRemovals` makes those decisions. This class acts on them, and returns the resulting effects: changes to
  * publish, reports for the operator, and requests for a timer.
@@ -56,7 +59,7 @@ export class RowRemover {
     return [...this.#wakeAt(nextExpiryMs, now), ...this.removeIfAllowed(now)];
   }
 
-  /** An operator allows the removals that the brake is holding. */
+  /** An operator allows the removals that the brake is blocking. */
   onConfirmed(now: Now): SummaryEffect[] {
     this.#removals.resetBrake();
     const changes = this.#removeDueRows(now);
@@ -65,7 +68,7 @@ export class RowRemover {
     return [...changes, ...this.#reportHeld()];
   }
 
-  /** Removes all due rows or none. If the brake holds them, it reports that, and tries again later. */
+  /** Removes all due rows or none. If the brake blocks them, it reports that, and tries again later. */
   removeIfAllowed(now: Now): SummaryEffect[] {
     const isAllowed = this.#removals.mayRemoveDue(this.#slots.rowCount, now.monotonicMs);
     const changes = isAllowed ? this.#removeDueRows(now) : [];
@@ -88,7 +91,7 @@ export class RowRemover {
     return [{ kind: "held", apps: heldCount, of: this.#slots.rowCount }];
   }
 
-  /** Requests a timer, unless one is already due by then. */
+  /** Requests a timer, unless one will already fire by then. */
   #wakeAt(atMs: number, now: Now): SummaryEffect[] {
     if (atMs >= this.#timerDueMs) return [];
     this.#timerDueMs = atMs;

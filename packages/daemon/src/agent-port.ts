@@ -62,8 +62,11 @@ export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
     planEviction: (node) => database.members.eviction(node),
     readiness: () => {
       const otherReasons = [...connectivityReasons(), ...guards.tierUnreadyReasons()];
-      const { lockedOutError: shutOut, security, version } = parts;
-      return { ...readinessOf(driver, database, otherReasons, findings, shutOut(), security?.expiredAt), version };
+      const { lockedOutError, security, version } = parts;
+      return {
+        ...readinessOf(driver, database, otherReasons, findings, lockedOutError(), security?.expiredAt),
+        version,
+      };
     },
     metrics: () => metrics.text(),
   };

@@ -23,7 +23,7 @@ export class RecentOrigins {
     this.#currentPeriodRevision = held.revision;
   }
 
-  /** Starts a new period if the current one is over. Must be called regularly. */
+  /** Call it regularly. */
   startNewPeriodIfDue({ monotonicMs }: Now): void {
     this.#periodBeganMs ??= monotonicMs;
     if (monotonicMs - this.#periodBeganMs < this.#config.recentPeriodMs) return;
@@ -51,8 +51,7 @@ export class RecentOrigins {
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;
     const holdings = new Map(origins.map((origin) => [origin, source.get(origin) ?? NO_HOLDING]));
-    // `truncateToMaxGaps` cuts each entry to the number of gaps that a peer accepts. `hash(origins)` leaves out `origins`,
-    // and hashes all other entries.
+    // A peer accepts at most `spansMax` gaps per entry. `hash(origins)` covers all entries except those of `origins`.
     return { holdings: truncateToMaxGaps(holdings, spansMax), restHash: this.#held.hash(origins) };
   }
 }

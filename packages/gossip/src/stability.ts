@@ -52,7 +52,7 @@ export class Stability {
     this.#round.recordFullReport(replica, holdings);
   }
 
-  /** Like `recordFullReport`, for a replica that holds the same versions as this member, except for the `listed` origins. */
+  /** For a replica that holds the same versions as this member (`mine`), except for the `listed` origins. */
   recordPartialReport(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     this.#round.recordPartialReport(replica, listed, mine);
   }

@@ -65,11 +65,12 @@ export class Probe {
    * ping to a suspect includes.
    */
   beginRound(now: Now, accuserOf: (node: NodeId) => NodeId | undefined): void {
+    // The score is 0 while this node is healthy. A node that may itself be at fault gives its targets more time.
     this.#outbox.scheduleTask("probe", this.#config.probeIntervalMs * (1 + this.#health.score), now);
     const present = this.#roster.aliveOrSuspect();
     for (let left = Math.min(this.#config.probesPerInterval, present.length); left > 0; left--) {
       const target = this.#probeOrder.next(present);
-      // A new cycle can begin within a round, and may return a member that is already being probed.
+      // `#probeOrder` goes through all members. If it starts over within this round, it may repeat a target.
       if (target !== undefined && this.#pendingOf(target.nodeId) === undefined) this.#ping(target, now, accuserOf);
     }
   }
@@ -100,9 +101,9 @@ export class Probe {
   /** Picks a few random live members to ping the target. */
   #chooseHelpers(target: NodeId): Member[] {
     const others = this.#roster.aliveOrSuspect().filter(({ nodeId, state }) => state === "alive" && nodeId !== target);
-    // A member with an unanswered probe of its own may also be dead, so it is asked only if there are too few others.
-    const silent = new Set([...this.#pending.values()].flatMap((it) => (it.answered ? [] : [it.target.nodeId])));
-    const rank = ({ nodeId }: Member): number => (silent.has(nodeId) ? 1 : 0);
+    // Another target that has not answered yet may also be dead, so it is asked only if there are too few others.
+    const unanswered = new Set([...this.#pending.values()].flatMap((it) => (it.answered ? [] : [it.target.nodeId])));
+    const rank = ({ nodeId }: Member): number => (unanswered.has(nodeId) ? 1 : 0);
     const responsiveFirst = this.#rng.shuffle(others).sort((a, b) => rank(a) - rank(b));
     return responsiveFirst.slice(0, this.#config.helpersMax);
   }

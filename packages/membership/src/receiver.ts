@@ -55,6 +55,7 @@ export class Receiver {
     if (sender.nodeId === roster.self.nodeId) return;
     memberStates.hearSender(sender, now);
     const entry = roster.get(sender.nodeId);
+    // This counts the pings since the sender's last datagram, so even a datagram that is no sign of life resets it.
     if (entry !== undefined) entry.unansweredPings = 0;
     if (messages.some((each) => this.#isMeantForUs(each, sender)))
       this.#noteSignOfLife(sender.nodeId, sender.boot, now);
@@ -67,7 +68,7 @@ export class Receiver {
     const entry = roster.get(node);
     if (entry === undefined) return;
     this.#noteSignOfLife(node, entry.member.boot, now);
-    // The member is evidently running, but only it can refute its record, so it is told what that record says.
+    // The roster has this running member as suspect or gone. Only the member itself can refute that, so tell it.
     if (entry.member.state !== "alive") outbox.inviteRefutation(node, memberStates.accuserOf(node), now);
   }
 

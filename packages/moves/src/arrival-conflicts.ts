@@ -1,7 +1,7 @@
 /**
  * A machine moves from iad to fra in separate transactions ("steps"): fra creates a new row, and then iad deletes the
- * old row. This file handles three rare conflicts that can arise before the move finishes. Each resolution (`SettlementPlan`)
- * is either a further step, or a question for an operator.
+ * old row. This file handles three rare conflicts that can arise before the move finishes. Each is settled either by a
+ * further step, or by a question for an operator.
  *
  * Each region keeps a note beside its row, such as "move 3: here, from iad" in fra. Lookups follow the note with the
  * highest number, so a step settles a conflict by writing a note with the next number. That is what
@@ -31,7 +31,7 @@ import type { Survey } from "./survey.js";
 export function keepOldRow(survey: Survey, arrival: PlaceWithNote, source: MachineAt): SettlementPlan {
   // This step overrides fra's note: iad notes "move 4: here, from fra", as if the machine had come back.
   const revival = planKeepingMachineAt(survey, arrival, source, arrival.region);
-  // An earlier move into iad may be unfinished too. Both regions then have a note "here" that is open (unfinished), and
+  // An earlier move into iad may be unfinished too. Both regions then have an unfinished note "here", and
   // lookups already return iad's row. The step changes nothing for clients, so no operator has to confirm it.
   const areBothMovesUnfinished = hasMoveNote(source) && isUnfinishedArrival(source) && isUnfinishedArrival(arrival);
   if (areBothMovesUnfinished) return revival;

@@ -3,9 +3,10 @@
  * beside its row. Here, fra (`arrival`) already has the new row, and the note "here, from iad". This file plans the
  * step in which iad (`source`) notes "gone to fra".
  *
- * iad's note includes a backup of fra's row, in case a restore makes fra lose the machine. Such a loss is recognised
- * by fra's note being missing. So fra's note must not expire before the backup, or the machine could be recreated by
- * mistake. If it would, the planners first return a step that prolongs fra's note, and the caller then plans again.
+ * If fra still has its row, iad's note includes a backup of that row, in case a restore makes fra lose the machine.
+ * Such a loss is recognised by fra's note being missing. A note that has merely expired would look the same, and the
+ * machine could be recreated by mistake. So if fra's note would expire before the backup, both planners instead return
+ * a step that prolongs fra's note. The caller performs that step, and then plans again.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";

@@ -37,22 +37,22 @@ const SHARE_DIGITS = 6;
  * Builds the caller's endpoint list.
  *
  * @param known The app's placement, as far as this agent knows it.
- * @param question What the caller selects, such as `{ near: "fra", tags: ["primary"] }`.
+ * @param selection What the caller selects, such as `{ near: "fra", tags: ["primary"] }`.
  * @param viewpoint This agent's own region and health rules.
  */
-export function callerList(known: KnownApp, question: EndpointSelection, viewpoint: Viewpoint): CallerList {
+export function callerList(known: KnownApp, selection: EndpointSelection, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
-  const { nearest } = question; // Set if the caller wants only the nearest few machines.
-  const machines = evaluateHealth(known, question, viewpoint);
+  const { nearest } = selection; // Set if the caller wants only the nearest few machines.
+  const machines = evaluateHealth(known, selection, viewpoint);
   // Rank the regions for the caller, and divide its traffic among them.
-  const regions = listRegions(known.placement, machines, question, viewpoint);
+  const regions = listRegions(known.placement, machines, selection, viewpoint);
   const regionsWithTraffic = regions.filter(({ seats: trafficSlots }) => trafficSlots > 0);
   const isPlain = regionsWithTraffic.length <= 1 && regions.every(hasEqualWeights);
-  const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, question) : pickNearest(regions, nearest);
+  const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, selection) : pickNearest(regions, nearest);
 
   // If the list is empty only because `fra` has not responded, for example, the result is `unknown`, and the caller
   // keeps its previous list.
-  const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, machines, endpoints, question, viewpoint);
+  const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, machines, endpoints, selection, viewpoint);
   // `missing` has the regions that the placement lacks for every caller. `omissions` has the regions that only this
   // list lacks, for example because their data is older than the caller's `max_age`. Report each region once.
   const newlyMissing = omissions.filter((it) => !missing.some(({ region }) => region === it.region));
@@ -73,7 +73,7 @@ function hasEqualWeights({ used }: ListedRegion): boolean {
   return used.every(({ weight }) => weight === used[0]?.weight);
 }
 
-/** Lists the used machines region by region. The machines of unreachable ("lost") regions follow as backups. */
+/** Lists the used machines by region. Unless `omitsLost` is set, those of unreachable regions follow as backups. */
 function allEndpoints(
   regions: readonly ListedRegion[],
   isPlain: boolean,
@@ -101,10 +101,10 @@ export function machineShares({ used, share }: ListedRegion): (Endpoint & { read
 /** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
 export function withEndpoints(
   known: KnownApp,
-  question: Pick<EndpointSelection, "near" | "regions">,
+  selection: Pick<EndpointSelection, "near" | "regions">,
   viewpoint: Viewpoint,
 ): Placement {
-  const { endpoints } = callerList(known, question, viewpoint);
+  const { endpoints } = callerList(known, selection, viewpoint);
   return endpoints === undefined ? known.placement : { ...known.placement, endpoints };
 }
 

@@ -35,6 +35,7 @@ export interface VersionsPort {
 
   /**
    * Reads the held versions among `wanted`, oldest first. It stops after about `bytesMax`, or when `lookups` runs out.
+   * `empty` lists the versions that have nothing to send, because all their rows have been overwritten.
    */
   extract(
     origin: OriginId,
@@ -60,7 +61,7 @@ export interface VersionsPort {
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[];
   /**
    * Applies the changes and records their versions as held, in one transaction. Throws `store-failed` if nothing was
-   * committed. `empties` are versions that come without rows, because all their rows have been overwritten.
+   * committed. `empties` are the versions that the sender's `extract` returned as `empty`.
    * `dependencies` is the sender's result of `dependencies()`.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;

@@ -2,6 +2,9 @@
  * Lists or counts all apps of the region, for `GET /v1/apps` and for other code that needs every app. A short list is
  * read on the main thread. A long list is read in a separate reader process and arrives in batches, so that it does not
  * block other requests.
+ *
+ * The SQL view `app_placement` gives each app a class, `serving` or `standby`. If the view fails on a row, even a long
+ * list is read on the main thread, because `AppReader.apps` can fall back to an app's last known class.
  */
 import { appNameProblem, asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";
@@ -38,7 +41,7 @@ export async function appCount(daemon: Daemon, appReader: AppReader): Promise<Gi
       for await (const rows of batchesOf(daemon, `SELECT count(*) FROM (${appReader.allAppsQuery})`))
         count ??= Number(rows[0]?.[0]);
   } catch (thrown) {
-    // If the SQL view fails on a row, count the result of `apps()`, which falls back to the last known classes.
+    // If the SQL view has failed on a row, `count` stays undefined, and the main thread counts below.
     if (asAppError(thrown).code !== "sql-error") throw thrown;
   }
   return { region, generation, apps: [], count: count ?? appReader.apps().length };
@@ -46,7 +49,7 @@ export async function appCount(daemon: Daemon, appReader: AppReader): Promise<Gi
 
 /**
  * Reads the apps in a reader process, as pieces of the contents of a JSON array. Returns undefined if the SQL view
- * fails on a row; the caller then uses `AppReader.apps`, which falls back to each app's last known class.
+ * fails on a row.
  */
 async function readInReaderProcess(daemon: Daemon, sql: string): Promise<Buffer[] | undefined> {
   const pieces: Buffer[] = [];

@@ -47,7 +47,7 @@ export class SaveQueue {
 
   /**
    * Returns the app's state, or undefined if the state is not worth saving. An app that runs nowhere is saved only if
-   * its `names` list other apps, which lets a DNS lookup of `shop` find `Shop`.
+   * its `names` list apps that differ from it only in case, which lets a DNS lookup of `shop` find `Shop`.
    */
   #partToSave(app: string): FleetPart | undefined {
     const part = this.#source.link.mirror.get(app)?.part;
@@ -55,7 +55,10 @@ export class SaveQueue {
     return part.regions.length > 0 || part.names !== undefined ? part : undefined;
   }
 
-  /** Saves the queued apps and the time up to which the file is current, in one transaction. */
+  /**
+   * Saves queued apps and the time up to which the file is current, in one transaction. The apps that it has not
+   * reached by the deadline `untilMs` stay queued.
+   */
   saveTo(db: Database, untilMs: number): void {
     // Monotonic times mean nothing to the next process, so the file has wall-clock times.
     const now = systemNow();

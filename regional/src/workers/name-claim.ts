@@ -2,8 +2,9 @@
  * Records this agent's worker name, such as `iad-2`, in the region's replicated tables. If an older host had the same
  * name, a second write records the "takeover": that this host now holds the name.
  *
- * A starting agent stays unready until these writes are done. Schedulers start writing, and scripts start draining, as
- * soon as `/readyz` succeeds, so the name must be recorded by then.
+ * A starting agent stays unready until its name is recorded, or until an attempt to record it has failed. It waits
+ * because schedulers start writing, and scripts start draining, as soon as `/readyz` succeeds. An agent that is new to
+ * the region also waits for the takeover.
  */
 import type { AppError } from "@patina/base";
 import { dueNameWrites, type NameContext } from "./due-name-writes.js";

@@ -2,8 +2,9 @@
  * Writes one step of the automatic removal of an absent host. A replicated record tracks the progress:
  *
  * 1. At first, it only says how long the host has been absent.
- * 2. At the region's limit, `isRemoved` is set. The host is evicted, and its machines are hidden.
- * 3. Three days later, the host's rows are deleted, and `droppedIn` is set to the region's generation.
+ * 2. At the region's time limit, `isRemoved` is set. The host is evicted as a member, and its machines are hidden.
+ * 3. Three days later, the host's rows are deleted. `droppedIn` records the region's generation at that time, a number
+ *    that changes with each restore from a backup.
  *
  * The host may still be running behind a network partition, so it can revert every step when it returns.
  */
@@ -25,7 +26,7 @@ export async function writeRemovalStep(
   const { worker, record: previous } = host;
   // A restore from a backup may bring the rows back. It also starts a new generation, so they are deleted again.
   const isDeletionDue = next.droppedIn !== previous?.droppedIn;
-  // The host's rows are deleted at once. Its leases are deleted below, in one transaction with the new record.
+  // `deleteHostRows` deletes the rows itself, but leaves the host's leases for the transaction with the new record.
   const leaseDeletions = isDeletionDue ? await deleteHostRows(daemon, workers, host) : [];
   const records = recordWrites(daemon, host, next);
   const evictions = next.isRemoved === true ? evictionWrites(daemon, host) : [];

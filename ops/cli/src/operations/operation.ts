@@ -1,7 +1,8 @@
 /**
- * Connects commands to the audit log that `patina events` shows. `withAuditLogging` tags all of a command's requests with one
- * operation id, the user and the `--reason`, so that agents can record them together. `CommandAuditEvent` is for work that
- * the command performs itself, such as pruning a store, whose start and outcome it has to report to an agent.
+ * Connects commands to the audit log that `patina events` shows. `withAuditLogging` tags all of a command's requests
+ * with one operation id, the user and the `--reason`, so that agents can record them together. `CommandAuditEvent` is
+ * for work that the command performs itself, such as pruning a store, whose start and outcome it has to report to an
+ * agent.
  */
 import { hostname, userInfo } from "node:os";
 import { PatinaClient, useOperation } from "@patina/api/client";

@@ -40,8 +40,8 @@ export async function checkForOldDisk(database: Database, objects: ObjectStore, 
 }
 
 /**
- * Looks for later versions in the backup. A store that has no checkpoints although members have announced some, as
- * with an empty mount point, proves nothing.
+ * Looks for later versions in the backup. Members announce their checkpoints in a replicated table. If the store has no
+ * checkpoints despite such announcements, it may be an empty mount point, and proves nothing.
  */
 async function askStore(database: Database, objects: ObjectStore, lastOwnVersion: number): Promise<Verdict> {
   const { cluster, origin } = database;

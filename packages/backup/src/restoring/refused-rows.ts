@@ -1,6 +1,6 @@
 /**
- * A restore rejects some checkpoints, such as those of a revoked host, but an operator may still want their rows. This
- * file restores each rejected checkpoint into a temporary directory, and saves the rows that the new database lacks in
+ * A restore refuses some checkpoints, such as those of a revoked host, but an operator may still want their rows. This
+ * file restores each refused checkpoint into a temporary directory, and saves the rows that the new database lacks in
  * a file beside that database. The agent then reports the file, and `patina salvage` can replay it.
  */
 import { dirname, join } from "node:path";
@@ -10,7 +10,7 @@ import { describeImage } from "@patina/database";
 import { salvageReadable } from "../salvage/salvage-readable.js";
 import { withTemporaryRestore } from "./restore-aside.js";
 
-/** `database` is the path of the new database, and `checkpoints` are the ids of the rejected checkpoints. */
+/** `database` is the path of the new database, and `checkpoints` are the ids of the refused checkpoints. */
 export async function salvageRefused(
   objects: ObjectStore,
   database: string,

@@ -23,6 +23,7 @@ export function advanceHashChain(origins: Origins, change: Change): "intact" | "
     return "unchecked";
   }
   origins.setLatestHashLink(origin, { version, chain });
+  // The hash of version 8 can be recomputed only from the hash of version 7.
   if (previousLink?.version !== version - 1) return "unchecked";
   return nextLink(previousLink, change).chain === chain ? "intact" : "forked";
 }

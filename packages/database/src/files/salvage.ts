@@ -4,8 +4,8 @@
  * database is about to be replaced, so everything that can be read from it is saved.
  *
  * Each origin (writer) numbers its transactions (versions). If the checkpoint has an origin's versions 1-40 and the old
- * database 1-55, the rows of 41-55 are "beyond" the checkpoint. Those rows are saved first. Then follow the deletions
- * of which the old database no longer has a record (a tombstone).
+ * database 1-55, the rows of 41-55 are "beyond" the checkpoint. Their writes and deletions are saved first. A deletion
+ * whose record (tombstone) has been purged is not among them, and is found afterwards by comparing the two databases.
  *
  * In all functions, `path` is the old database, and `since` lists the versions that the checkpoint has.
  */
@@ -57,7 +57,7 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
   return rows;
 }
 
-/** Counts the rows of each table that `path` has beyond `since`. It blocks, so run it in a worker thread. */
+/** Returns a count for each table. It blocks, so run it in a worker thread. */
 export function countRowsSinceCheckpoint(path: string, since: Holdings): Record<string, number> {
   const counts: Record<string, number> = {};
   forEachLostBatch(path, since, (lines) => {

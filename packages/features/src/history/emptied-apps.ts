@@ -21,7 +21,7 @@ export interface EmptiedOptions {
 const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 200, apps: EMPTIED_APPS_MAX };
 /** A request can read this many changes without a noticeable delay. */
 const UNREAD_CHANGES_MAX = 1000;
-/** A shorter gap in the journal is ignored: after such a gap, the agent still learns when each deletion happened. */
+/** A gap is a period that the journal missed. After a shorter gap, the agent still learns each deletion's time. */
 const HARMLESS_GAP_MS = 180_000;
 
 export class EmptiedAppFinder {
@@ -76,7 +76,7 @@ export class EmptiedAppFinder {
   }
 
   async #catchUp(sinceMs: number): Promise<void> {
-    const slices = new Slices(); // `slices.yieldToRequests()` lets other work run.
+    const slices = new Slices();
 
     // 1. Choose where to start. If too many changes are unread, the oldest are skipped.
     const { first, last } = this.#journal.sequence;

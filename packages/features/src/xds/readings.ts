@@ -1,7 +1,7 @@
 /**
  * Works out what a resource name from an xDS client may refer to. A name is normally an app's name. A name such as
  * `primary.db.service.consul` can also be read as one of Consul's DNS names, which selects an app's machines by tag or
- * region. Each possible interpretation is called a reading, and the client gets the first whose app exists.
+ * region. The client gets the first interpretation whose app exists.
  */
 import { appNameProblem } from "@patina/base";
 import { CONSUL_DOMAIN, type ConsulName, readConsulName } from "@patina/endpoints";
@@ -9,8 +9,8 @@ import { CONSUL_DOMAIN, type ConsulName, readConsulName } from "@patina/endpoint
 export type NameInterpretations = readonly [ConsulName, ...ConsulName[]];
 
 /**
- * The first reading takes the whole name as an app, in all regions (the scope `shared`). An existing app whose name
- * happens to end in `.service.consul` therefore stays reachable.
+ * The first interpretation takes the whole name as an app, in all regions (the scope `shared`). An existing app whose
+ * name happens to end in `.service.consul` therefore stays reachable.
  */
 export function interpretationsOf(name: string): NameInterpretations {
   const whole: ConsulName = { app: name, tags: [], scope: "shared" };
@@ -19,9 +19,7 @@ export function interpretationsOf(name: string): NameInterpretations {
   return consul === undefined || appNameProblem(consul.app) !== undefined ? [whole] : [whole, consul];
 }
 
-/**
- * Returns the readings whose apps the caller may look up. If there are none, it rethrows the error of `assertMayAsk`.
- */
+/** `assertMayAsk` throws for an app that the caller may not look up. Its error is rethrown only if nothing is left. */
 export function allowedInterpretations(name: string, assertMayAsk: (app: string) => void): NameInterpretations {
   let refusal: unknown;
   const [first, ...others] = interpretationsOf(name).filter(({ app }) => {

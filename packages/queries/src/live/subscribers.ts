@@ -4,7 +4,8 @@
  *
  * - A new client gets the columns, and then fetches the rows in chunks, so that a slow client delays no other.
  * - A client that reconnects with `from`, the id of its last change, gets only the changes that it missed.
- * - If those changes have been dropped, a client that allows it (`mayReset`) gets a `reset` line, and starts over.
+ * - If those changes are no longer kept, the client gets an error. With `mayReset`, it instead gets a `reset` line,
+ *   and starts over.
  */
 import { asAppError, messageOf, must } from "@patina/base";
 import { assertNoSecretTables } from "@patina/database/threads";
@@ -133,8 +134,8 @@ export class Subscribers {
   }
 
   /**
-   * Returns the first reply for a client that starts from the beginning. The reply has the columns. The rows and the
-   * `eoq` (end of query) line are saved in a cursor, for `nextRows`.
+   * Returns the first reply for a client that starts from the beginning. If the client wants rows, the reply has the
+   * columns, while the rows and the `eoq` (end of query) line are saved in a cursor, for `nextRows`.
    */
   #startAfresh(view: LiveView, { options, client }: LiveJoin, resetLine: string, beganMs: number): LiveReply {
     const { id, hash, columns, changeId } = view;
@@ -151,7 +152,7 @@ export class Subscribers {
   }
 }
 
-/** Sends the changes that the client missed. If they have been dropped, returns a reset line if allowed, or throws. */
+/** Sends the changes that the client missed. If they are no longer kept, returns a reset line if allowed, or throws. */
 function resume(view: LiveView, from: number, mayReset: boolean, reply: Reply): "resumed" | { resetLine: string } {
   try {
     reply({ kind: "joined", id: view.id, hash: view.hash, lines: view.changesAfter(from), hasRows: false });

@@ -1,8 +1,8 @@
 /**
- * Identifies a Kubernetes cluster by the CA of its API server. Each pod's row records that CA. If two clusters are
- * registered under the same name by mistake, the second registrar therefore exits, instead of deleting the first
- * cluster's rows. A namespace's id could identify a cluster too, but reading it would need a permission outside the
- * watched namespace.
+ * Identifies a Kubernetes cluster by the CA of its API server. Each pod's row records that CA as its "origin". If two
+ * clusters are registered under the same name by mistake, the second `patina register` process (the registrar)
+ * therefore exits, instead of deleting the first cluster's rows. A namespace's id could identify a cluster too, but
+ * reading it would need a permission outside the watched namespace.
  */
 import { createHash, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -53,6 +53,7 @@ export async function assertNoOtherClusterRows(
     throw new OriginError("schema-invalid", "machines has no column meta, in which a pod's row names its cluster", {
       hint: "Add `meta TEXT NOT NULL DEFAULT ''` to the table with `patina schema apply FILE --region REGION`.",
     });
+  // A pod's row has no worker, and its id begins with a prefix that contains the cluster's name.
   const prefix = rowPrefix(NO_WORKER, sourceOfCluster(cluster) ?? "");
   const sql = `SELECT id, origin FROM (
       SELECT id, CASE WHEN json_valid(meta) THEN json_extract(meta, '$.${ORIGIN_KEY}') END AS origin

@@ -1,10 +1,10 @@
 /**
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * tombstone can go once every member has the deletion on disk.
+ * deletion must first be "stable": every member has it on disk, along with any write made before the deletion arrived.
  *
  * Members therefore keep reporting their holdings, a version vector such as "versions 1 to 40 written by database A".
- * A round ends when all members have reported, and `run` then allows the next purge. Reports are counted by database
- * id (`OriginId`), so a member that gets a new database has to report again.
+ * A round ends when all members have reported. If it finds stable versions, a purge is pending until `run` starts or
+ * cancels it. Reports are counted by database id (`OriginId`), so a member with a new database has to report again.
  */
 import {
   headsOf,
@@ -37,7 +37,7 @@ export interface DurableHoldings {
 export class TombstoneGc {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Collects the reports, and finds the "stable" versions, whose tombstones are safe to purge. */
+  /** Collects the reports, and finds the stable versions. */
   readonly #stability: Stability;
   /** This member's own report: the versions that it has on disk. */
   #durable: DurableHoldings | undefined;
@@ -47,7 +47,7 @@ export class TombstoneGc {
   readonly #roundThrottle: ScanThrottle;
   /** A cache for `#databaseIdOf`. `copies` lists the members' database ids, and `byNode` indexes that list. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
-  /** The peers that are currently downloading all of this member's rows. */
+  /** The peers that are currently merging a snapshot, which has all of this member's rows. */
   readonly #snapshotReaders: SnapshotReaders;
   /** The last round's result: each writer's highest stable version (`heads`), and the members' database ids then. */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
@@ -93,7 +93,7 @@ export class TombstoneGc {
     const isPeerMerging = this.#snapshotReaders.isAnyReading;
     if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
-    this.#allowPurge(this.#durable.holdings, now);
+    this.#startPurge(this.#durable.holdings, now);
   }
 
   #endRoundIfOver(memberDatabaseIds: readonly OriginId[], now: Now): void {
@@ -107,7 +107,7 @@ export class TombstoneGc {
     this.#isPurgePending = true;
   }
 
-  #allowPurge(durableHoldings: Holdings, now: Now): void {
+  #startPurge(durableHoldings: Holdings, now: Now): void {
     const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
     // Even a stable tombstone is kept for a while. That time is shorter if the database has very many of them.
@@ -160,7 +160,7 @@ export class TombstoneGc {
     return this.#durable;
   }
 
-  /** Pauses purging while a peer reads a snapshot, because a purge would force the peer to restart its merge. */
+  /** Call it for each piece of a snapshot that a peer fetches. A purge would force the peer to restart its merge. */
   pauseUntilLastPiece(peer: NodeId, isLastPiece: boolean, now: Now): void {
     if (isLastPiece) return this.#snapshotReaders.onFinished(peer);
     this.#snapshotReaders.onRequest(peer, now);

@@ -30,7 +30,7 @@ export async function planOf(
   const { digest, tables, schema } = describeImage(database);
   const schemaFiles = await schemaNotes(database, schema.sql, running);
   // A branch is a chain of checkpoints that ends in its tip. A network partition can leave several, which are merged.
-  // An index that was rebuilt from the regions has none.
+  // If the global index is rebuilt from the regions instead of a backup, there is no branch, and `checkpoint` is null.
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
   const takenAtMs = checkpoint === null ? atMs : Math.max(...branches.map(dataTakenAtMs));
   // Branches can share their older checkpoints, which must be counted only once.

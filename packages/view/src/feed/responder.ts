@@ -1,6 +1,6 @@
 /**
  * Responds to the requests of another agent that subscribes to this agent's apps. A response has the requested apps,
- * this agent's status, and its lag, which is the age of the oldest change that it has not sent yet:
+ * this agent's status, and its lag: the time that a change takes to reach this agent, plus its wait here to be sent.
  *
  *     { "ask": 7, "apps": ["shop"] }   →   { "answered": 7, "lag_ms": 25, …, "apps": [ … ] }
  */

@@ -47,8 +47,8 @@ const DAY = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:$|t| +)/;
 const COMPACT = /^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)/;
 
 /**
- * Returns undefined if the text is not a time. Throws `bad-request` if the date does not exist, or if neither the text
- * nor the context gives a time zone.
+ * Returns undefined if the text is not a time. Throws `bad-request` if the date does not exist, or if a time of day
+ * gets a time zone from neither the text nor the context. A date alone needs no zone.
  */
 export function readTime(typed: string, context: TimeContext): ParsedTime | undefined {
   const text = typed.trim().toLowerCase();

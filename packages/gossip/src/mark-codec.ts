@@ -20,7 +20,7 @@ import type { Frame, FreshnessMark, ForwardedLapse } from "./frame.js";
 
 type MarkFrame = Extract<Frame, { kind: "mark-want" | "mark" | "lapses" }>;
 
-/** Limits the lists in a `mark` frame, so that it fits into one packet on any path. */
+/** The most nodes that one request asks about, and the most `heads`, so that a response fits into one packet. */
 export const MARKS_MAX = 8;
 /** The maximum number of entries in a `lapses` frame, which must also fit into one packet. */
 export const LAPSES_MAX = 48;

@@ -1,6 +1,7 @@
 /**
  * `patina move --settle` repairs a machine's interrupted move between regions, one step at a time. This file chooses
- * the agent for each step. A row should be written by its owner: the agent on the worker that runs the machine.
+ * the agent for each step. A row's owner is the agent on the worker that runs the machine. A step that inserts the row
+ * requires its owner, whereas any other step merely prefers the owner.
  */
 import { WORKER_COLUMN } from "@patina/endpoints";
 import type { MoveStep } from "@patina/moves";
@@ -14,7 +15,7 @@ import {
 import type { RegionConnections } from "./region-connections.js";
 
 /**
- * Returns a connection (`RegionConnection`) to the agent that should perform the step, or "worker-down" if the step requires an
+ * Returns a connection to the agent that should perform the step, or "worker-down" if the step requires an
  * owner that is down. `current` is the existing connection to the step's region, through which `state` was read.
  */
 export async function connectionForStep(

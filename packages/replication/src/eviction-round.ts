@@ -18,7 +18,7 @@ export function runEvictionRound(
   now: Now,
 ): { questions: readonly Effect[]; replicaEffects: readonly ReplicaEffect[] } {
   const { node: self, delivery, peers, streams, reachability, replica } = components;
-  // In a large cluster (`isLargeCluster`), members do not all connect to each other, so a missing connection means nothing.
+  // In a large cluster, members do not all connect to each other, so a missing connection means nothing.
   const expectedPeers = delivery.isLargeCluster ? [] : [...peers.up().keys()];
   const seen = observeMembers(components, expectedPeers, now);
   // Among this agent and its connected peers, only the member with the lowest id sends questions.
@@ -37,7 +37,7 @@ function observeMembers(components: AgentComponents, expectedPeers: readonly Nod
     heardOf: lastHeardMsByLiveMember,
     // Confirms the presumption. Failed probes need no confirmation, but a missing connection needs that of every peer.
     isConfirmedDown: (node) => !expectedPeers.includes(node) || reachability.isUnreachedByAll(node),
-    isSuspectOrDisconnected: (node) => peers.isSuspectOrDisconnected(node), // Still live, but suspected or disconnected.
+    isSuspectOrDisconnected: (node) => peers.isSuspectOrDisconnected(node),
     stateOf: (node) => peers.member(node)?.state,
     returned: freshnessMonitor.returnedMembers, // Seen running since their departure was recorded.
     isStale: freshnessMonitor.freshness.staleSinceMs !== undefined, // This agent's own data may be outdated.

@@ -1,6 +1,9 @@
 /**
  * Holds the results of the health census, which counts a region's machines app by app. Recording an app replaces its
- * earlier counts, and adjusts the region's totals by the difference.
+ * earlier counts, and adjusts the region's totals by the difference. It also keeps two lists of apps:
+ *
+ * - An app is _unhealthy_ if it is meant to serve but has no healthy machine, whatever the cause.
+ * - An app is _failing_ if it has no healthy machine, and at least one machine is failing its health checks.
  */
 import { appNameProblem } from "@patina/base";
 import { UNHEALTHY_APPS_MAX } from "@patina/contract";
@@ -17,7 +20,7 @@ export class HealthTally {
   /** The machine counts of each app that has at least one counted machine. */
   readonly #byApp = new Map<string, AppHealth>();
   readonly #failingSinceMs = new Map<string, number>();
-  /** The apps that are meant to serve but have no healthy machine, each with the cause. */
+  /** Why each unhealthy app has no healthy machine. */
   readonly #unhealthy = new Map<string, Cause>();
 
   constructor(nowMs: () => number) {
@@ -56,7 +59,7 @@ export class HealthTally {
     return { byCause, isTruncated: false };
   }
 
-  /** The apps whose machines have all been failing their health checks for a while. */
+  /** The apps that have been failing for at least `WARN_AFTER_MS`. */
   failingApps(): string[] {
     const latestMs = this.#nowMs() - WARN_AFTER_MS;
     return [...this.#failingSinceMs].flatMap(([app, sinceMs]) => (sinceMs <= latestMs ? app : []));

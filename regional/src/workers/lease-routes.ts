@@ -57,6 +57,7 @@ function sourceOf(c: Context, self: string): string {
 }
 
 function assertValidSchedulerLease(worker: string, { failing, problems }: RegistrarReport): void {
+  // A scheduler's lease covers row ids that begin with its worker's name, and the ids of pods begin with `k8s/`.
   if (couldCoverPods(worker)) {
     throw new AppError("bad-request", `a lease of the worker ${worker} could cover the rows of Kubernetes pods`, {
       hint: "Set `worker` to another name in this agent's configuration.",

@@ -89,7 +89,7 @@ export async function wellConnectedAgent(fleet: Fleet, region: string, ownAgent?
 }
 
 /**
- * Directly queries the agents that the draining agent could not reach, since this host may still reach them. Returns
+ * Directly queries the agents in `silent`, because the host that runs this command may still reach them. Returns
  * those that still list the machines (`listing`), and the errors of failed requests.
  */
 async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: string[]; errors: string[] }> {
@@ -108,9 +108,8 @@ async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: 
 }
 
 /**
- * Sends the drain, and with `--wait` waits for it to take effect. Throws `not-ready` if an agent still lists the
- * machines after the timeout. Unreachable routers cause only a warning, so that hosts can shut down during a router
- * outage.
+ * With `--wait`, throws `not-ready` if an agent still lists the machines after the timeout. Unreachable agents cause
+ * only a warning, so that hosts can shut down even during a router outage.
  */
 export async function drainAndWaitIfAsked<T extends Progress>(sendDrain: SendDrain<T>, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return sendDrain({});

@@ -74,7 +74,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
       from: { url: recordedUrl, ring: currentKey },
       to: destination,
       retired: retiredRegions,
-      claimantOf: (cluster) => storeOwnershipEvidence(fleet, cluster), // The evidence that this fleet owns the checkpoints.
+      claimantOf: (cluster) => storeOwnershipEvidence(fleet, cluster),
       isForced: flags.force === true,
       say: (message) => note(pc.dim(message)),
       onProgress: noteProgress,

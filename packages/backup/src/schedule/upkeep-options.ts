@@ -27,7 +27,7 @@ export interface UpkeepOptions {
   readonly drill: (id: string) => Promise<Proof>;
   /** Takes a base, and announces it to all members. */
   readonly takeBase: () => Promise<unknown>;
-  /** Called if metadata records were missing or damaged. */
+  /** The records are the store's small metadata objects. */
   readonly onMissingOrDamagedRecords: (kept: KeptRecords) => void;
   readonly onFailed: (work: "take" | "drill" | "check", error: unknown) => void;
 }

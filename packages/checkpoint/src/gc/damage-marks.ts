@@ -24,8 +24,8 @@ export async function markDamaged(objects: ObjectStore, cluster: string, finding
 }
 
 /**
- * Returns the keys of markers whose chunk or checkpoint has been deleted. They must go, or a new chunk with that name
- * would seem damaged.
+ * Returns the keys of markers whose object has been deleted. They must go, or a new chunk with that name would seem
+ * damaged.
  */
 export async function obsoleteDamageMarks(objects: ObjectStore, cluster: string): Promise<string[]> {
   const obsolete: string[] = [];

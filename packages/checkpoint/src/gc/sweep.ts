@@ -1,8 +1,8 @@
 /**
  * The second phase of pruning old checkpoints. It deletes the objects that `mark.ts` put on a trash list at least a day
- * ago, provided that they are still not needed.
+ * ago, provided that they are still not needed. It also deletes obsolete bookkeeping objects, such as old trash lists.
  *
- * Manifests are deleted first, each delta before its parent, and chunks last. If the process is killed at any point,
+ * Manifests are deleted first, each delta before its parent, and then chunks. If the process is killed at any point,
  * all remaining checkpoints are therefore complete. At worst some unused chunks remain, which the next run marks.
  */
 import { AppError } from "@patina/base";

@@ -213,9 +213,9 @@ export class Access implements AccessPort {
   #disconnectRevokedHosts(): void {
     const { config, driver } = this.#parts;
     const { revocations } = this;
-    const shutOut = (): void => driver.blockRevokedMembers(revocations.hostsOf(config.cluster.name));
-    revocations.onNewRevocations(shutOut);
-    shutOut();
+    const blockRevoked = (): void => driver.blockRevokedMembers(revocations.hostsOf(config.cluster.name));
+    revocations.onNewRevocations(blockRevoked);
+    blockRevoked();
   }
 
   #reloadWhenTableChanges(): void {
@@ -253,6 +253,7 @@ export class Access implements AccessPort {
       mode: config.api.access ?? "open",
       shutOut: () => this.ownHostRevokedError,
       names: ownHostNames(config),
+      // A request that was signed for another port of this host may have been meant for a second agent here.
       isNeighbour: (addressee) => isForOtherPortOnHost(config.api, addressee),
       tokenOf: (id) => this.tokens.find(id),
       onUsed: (used) => this.endings.noteUse(used),

@@ -52,8 +52,8 @@ export class DnsCache {
   }
 
   /**
-   * Calls `use` with each address to send to: at once if it is cached, after the lookup otherwise, and never if the
-   * lookup fails.
+   * Calls `use` with each address to send to: at once if it is cached, and otherwise after the lookup. For a name
+   * without a cached address, `use` is never called if the lookup fails, cannot start yet, or has too many waiters.
    */
   resolve(host: string, use: (address: string) => void): void {
     const isIpAddress = isIP(host) !== 0;
@@ -69,7 +69,7 @@ export class DnsCache {
 
   /** Notes that a datagram has arrived from `address`, written as the socket reports it (IPv4 as `::ffff:a.b.c.d`). */
   noteHeard(address: string): void {
-    if (this.#options.family !== "both") return;
+    if (this.#options.family !== "both") return; // A name has two addresses to choose from only with `both`.
     if (this.#lastDatagramMs.size >= NAMES_MAX && !this.#lastDatagramMs.has(address)) this.#lastDatagramMs.clear();
     this.#lastDatagramMs.set(address, this.#options.monotonicMs());
   }

@@ -15,7 +15,7 @@ const FORKS = "forks";
 export class Lineage {
   readonly #db: Database;
   readonly #guard: WriteGuard;
-  /** Identifies the address and the directory at which the database is running. If undefined, moves are not tracked. */
+  /** The database's location: the address and directory at which it is running. If undefined, moves are not tracked. */
   readonly #place: string | undefined;
   #forks: Heads;
   /**
@@ -37,7 +37,7 @@ export class Lineage {
     return this.#place !== undefined && this.#guard.read(() => readMeta(this.#db, PLACE)) !== this.#place;
   }
 
-  /** Records the current location. Call it in the transaction that gives the database a new id. */
+  /** Call it in the transaction that gives the database a new id. */
   recordLocation(db: Database): void {
     if (this.#place !== undefined) writeMeta(db, PLACE, this.#place);
   }
@@ -53,7 +53,10 @@ export class Lineage {
   }
 }
 
-/** Clears the recorded location when the database gets a new id, which cannot be in use anywhere else. */
+/**
+ * An alternative to `recordLocation` for a caller that gives the database a new id without a `Lineage`. The constructor
+ * then records the location at which the database is next opened.
+ */
 export function forgetLocation(db: Database): void {
   dropMeta(db, PLACE);
 }

@@ -1,7 +1,7 @@
 /**
- * When a region automatically removes an unreachable host, it deletes ("drops") the host's rows. The same transaction
- * writes a drop record, with a short hash of each row's key. This file reads these records. They outlive the
- * tombstones, so a host that returns can always tell a dropped row from one that a user has deleted.
+ * If a host stays away for days after its automatic removal, the region deletes ("drops") the host's rows. The deleting
+ * transaction writes a drop record, with a short hash of each row's key. This file reads these records. They outlive
+ * the tombstones, so a host that returns can always tell a dropped row from one that a user has deleted.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";

@@ -24,6 +24,7 @@ export interface CatalogApi {
   readonly self: Self;
   /** The agent's own node. It is listed even without services, because clients look up the node of `/v1/agent/self`. */
   readonly ownNode: NodeFacts;
+  /** Warns the operator that a client is reading from the key/value store, which Patina does not have. */
   readonly onKeyRead: (key: string) => void;
   /** Lists the regions, nearest first. */
   readonly regions: () => readonly string[];
@@ -58,7 +59,7 @@ export function questionOf(
     key: query.key,
     service,
     // Both callbacks receive `app`, which is `service` in the catalog's capitalisation.
-    assertAnswerable: (app) => assertAnswerable(api, query, app), // Throws if the catalog lacks data that the response needs.
+    assertAnswerable: (app) => assertAnswerable(api, query, app), // Throws if the catalog lacks necessary data.
     compute: (app) => {
       const machines = selectMachines(api.catalog, query, app);
       return formatResponse(machines, query, nameInPath, selectOwnNode(api, query, nameInPath));

@@ -2,7 +2,8 @@
  * The DNS server has its own thread, which answers from a cache of names such as `web.internal`. This class runs on the
  * main thread, and keeps that cache correct. It collects updates, and `flush` sends them. A name has two states:
  *
- * - Current (after `markCurrentIfLatest`): the DNS thread serves the name by itself, until the name expires or `web` changes.
+ * - Current (after `markCurrentIfLatest`): the DNS thread serves the name by itself, until the name expires or `web`
+ *   changes.
  * - Outdated (after `invalidate`): each query has to ask the main thread, which may be waiting for the disk. A
  *   background refresh therefore makes the name current again as soon as possible.
  */
@@ -47,7 +48,7 @@ export class NameSync {
     this.markCurrentIfLatest(name);
   }
 
-  /** Marks a name as current, provided that it was resolved from the latest snapshots of its apps (`dependencies`). */
+  /** If the name was not resolved from its apps' latest snapshots (`dependencies`), it becomes outdated instead. */
   markCurrentIfLatest(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
     // For a moment after a very large app changes, the view still returns the previous snapshot. That is good enough

@@ -6,7 +6,10 @@ import type { ServerHttp2Stream } from "node:http2";
 import { type AppError, ERRORS } from "@patina/base";
 
 export const HEAD = { ":status": 200, "content-type": "application/grpc" };
-/** Maps HTTP status codes to gRPC status codes. */
+/**
+ * Maps HTTP status codes to gRPC's INVALID_ARGUMENT (3), UNAUTHENTICATED (16), PERMISSION_DENIED (7) and
+ * RESOURCE_EXHAUSTED (8).
+ */
 const STATUS: Readonly<Record<number, number>> = { 400: 3, 401: 16, 403: 7, 413: 8, 429: 8 };
 const UNAVAILABLE = 14;
 

@@ -56,7 +56,7 @@ export function withPrefix(labels: Labels, prefix: string): [string, string][] {
   return Object.entries(labels).flatMap(([name, value = ""]) => (name.startsWith(prefix) ? [[name, value]] : []));
 }
 
-/** Converts the label `patina.check` to a check definition. Throws if the label is invalid. */
+/** `label` is the value of `patina.check`. Returns a check in Consul's format, or throws if the value is invalid. */
 export function parseCheckLabel(label: string | undefined): object | undefined {
   if (label === undefined) return undefined;
   const [whole, path] = /^(?:tcp|http:(\/\S*))(?: +(?:every|timeout)=\S+)*$/.exec(label.trim()) ?? [];

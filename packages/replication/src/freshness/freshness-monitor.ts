@@ -51,7 +51,7 @@ export class FreshnessMonitor {
     return this.#evaluator.freshness;
   }
 
-  /** The members that have provably run since their departure was recorded. */
+  /** The members that have provably run since the cluster recorded them as gone. */
   get returnedMembers(): NodeId[] {
     return this.#members.returned.nodes;
   }
@@ -119,13 +119,14 @@ export class FreshnessMonitor {
 
   /**
    * Whether this replica has caught up with a member at least once since that member joined or returned. With
-   * `untilMs`, it must have all the member's writes up to that time.
+   * `untilMs`, it must have all the member's writes up to that time. For a member that this agent never asks, the
+   * result relies on what peers report.
    */
   hasCaughtUpWith(node: NodeId, untilMs = -Infinity): boolean {
     const { delivery } = this.#agent;
     const currentAtMs = this.#members.watermarks.get(node)?.currentAtMs;
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
-    // In a large cluster (`isLargeCluster`), this agent asks only the members that it stays connected to. A member that it
+    // In a large cluster, this agent asks only the members that it stays connected to. A member that it
     // never asks counts as caught up, unless several peers report that the member's writes lag too far.
     const isNeverAsked = delivery.isLargeCluster && !delivery.keepsStreamTo(node);
     const toleratedLagMs = this.#lastRoundMs - untilMs;

@@ -61,7 +61,8 @@ export class MeasuredMembers {
     this.counted = [...allMembers].filter((node) => node !== self && !this.#hasStoppedCleanly(node));
     this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     this.#dropUnusedWatermarks(allMembers);
-    // In a large cluster, a member may return without connecting to this agent. Other agents then measure its lag.
+    // In a large cluster, a member may return without connecting to this agent. Other agents then measure its lag, so
+    // this agent forgets the member's last proof.
     if (!delivery.isLargeCluster) return;
     for (const node of this.#lastProofOfAbsent.keys()) {
       if (!this.#isDown(node) && !this.askable.has(node)) this.#lastProofOfAbsent.delete(node);

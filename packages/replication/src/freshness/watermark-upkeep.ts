@@ -50,8 +50,8 @@ function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, i
 }
 
 /**
- * Keeps a pause of this process from making the members look stalled. A member counts as stalled if its last progress
- * (`progressMs`) was long ago, and no progress was possible during the pause.
+ * A member counts as stalled if its last progress (`progressMs`) was long ago. No progress is possible while this
+ * process is paused, so this function moves that time forward after a pause.
  */
 export function discountPause(members: MeasuredMembers, pauseMs: number, nowMs: number): void {
   for (const [node, watermark] of members.watermarks) {

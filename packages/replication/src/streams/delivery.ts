@@ -44,7 +44,7 @@ export class Delivery {
     return this.#streamPeers.has(node);
   }
 
-  /** Whether the cluster is large enough to send changes through relays. */
+  /** Only a large cluster sends changes through relays. */
   get isLargeCluster(): boolean {
     return this.#topology.isLarge;
   }

@@ -27,6 +27,7 @@ const START_BYTES_MAX = 1 << 20;
  * that an invalid byte affects only its own row. Throws `bad-request`.
  */
 export async function openText(input: Chunks, encoding = "utf-8"): Promise<TextStream> {
+  // Read ahead twice: first `START_BYTES` of raw input to detect the encoding, and then the first lines of the UTF-8.
   const { start, chunks } = await peek(input, ({ length }) => length >= START_BYTES);
   const decoder = decoderOf(encodingOf(start, "bad-request") ?? encoding);
   const utf8 = decoder.encoding === "utf-8" ? withoutByteOrderMarks(chunks) : decoded(chunks, decoder);

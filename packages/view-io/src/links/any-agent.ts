@@ -19,8 +19,8 @@ export interface AnyAgentOptions<T> {
 
 /**
  * Starts with the most promising agent, and pings the link at the same time. If a different agent answers the ping
- * first, it gets the request too. A slow request therefore runs only once, while a frozen agent costs only
- * milliseconds. Throws the last error if no attempt succeeds.
+ * first, it gets the request too. A healthy agent answers the ping even during a slow request, which then runs only
+ * once. A frozen agent does not, and so costs only milliseconds. Throws the last error if no attempt succeeds.
  */
 export async function requestAny<T>(
   link: Pick<Link<unknown>, "agents" | "fetchOrPing">,

@@ -29,6 +29,7 @@ export interface OutboxContext extends SubscriptionContext {
 /** The most apps, and the most pieces of transfers, that one turn sends. */
 const TURN_APPS = 16;
 const TURN_PIECES = 2;
+/** How soon sending is tried again while the connection's send queue is full. */
 const FULL_RETRY_MS = 10;
 
 export class Outbox implements TopicReader, TurnTaker {
@@ -81,10 +82,10 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#context.turns.requestTurn(this, this.#queue.hasUrgentInitialStates ? "urgent" : "bulk");
   }
 
-  /** Starts or stops the subscription to all apps. After starting it, call `startFullLoad`. */
-  setWantsAllApps(isAll: boolean): void {
+  /** After passing true, call `startFullLoad`. */
+  setWantsAllApps(wantsAllApps: boolean): void {
     this.#fullLoad.cancel();
-    this.subscriptions.setWantsAllApps(isAll);
+    this.subscriptions.setWantsAllApps(wantsAllApps);
   }
 
   startFullLoad(apps: Iterable<string>): void {
@@ -151,7 +152,7 @@ export class Outbox implements TopicReader, TurnTaker {
    */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
-    // If `topics` is delaying a change of this app, it now calls `queueChange`, which queues the change.
+    // If `topics` is delaying a change of this app, it now calls `queueChange`.
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sender.sendApp(app);
     if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `sendApp` has rejected the subscription.

@@ -49,10 +49,11 @@ export class Peers<Part> {
 
   /**
    * Returns the addresses that may be asked: those that the cluster lists, and on a link to a region, also the
-   * primary's. Sets `primary.isUnlisted` if the region does not list the primary.
+   * primary's. In a network partition, each half of a region publishes a list of only its own agents, and the two lists
+   * keep replacing each other. If the link dropped an unlisted primary, it would fail over with every new list.
    *
-   * In a network partition, each half of a region publishes a list of only its own agents, and the two lists keep
-   * replacing each other. If the link dropped an unlisted primary, it would fail over with every new list.
+   * Instead, this method sets `primary.isUnlisted`, which counts in the primary's `problemScore`. If the primary stays
+   * unlisted, `shouldReplacePrimary` eventually prefers a healthy peer.
    */
   candidates(): readonly string[] {
     const listed = this.#options.agents();
@@ -79,15 +80,19 @@ export class Peers<Part> {
     return peer.problemScore < primary.problemScore && hasPrimaryHadTimeToRecover;
   }
 
-  /** Whether there is a primary, and it has kept this link waiting for at most `withinMs` plus a round trip. */
+  /**
+   * Whether there is a primary, and it has been silent for at most `withinMs` plus a round trip. The long pause between
+   * an idle link's pings counts only as one normal ping interval.
+   */
   isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
     const { primary } = this;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
     const sinceLastByteMs = nowMs - primary.heardMs;
     if (sinceLastByteMs <= patienceMs) return true;
-    // An idle link pings rarely, so the primary may be silent only because nobody has asked it. Count only the time for
-    // which a request has been unanswered, plus one normal ping interval, which `withinMs` allows for.
+    // On a busy link, 900 ms of silence might be a pause of 300 ms (`pingEveryMs`), and then a ping that is unanswered
+    // for 600 ms. An idle link pauses for seconds, which is not the primary's fault. Counting that pause as
+    // `pingEveryMs` gives the primary the same 600 ms to answer.
     const countedSilenceMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
     return countedSilenceMs <= patienceMs;
   }

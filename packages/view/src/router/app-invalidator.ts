@@ -3,7 +3,8 @@
  * says that `web` runs in iad, and the machines that iad sends over its connection (link). Either input can change.
  *
  * The index can also fall behind, and miss that `web` has started in fra. The router then asks fra directly: about
- * every app if fra's heartbeat is overdue, and on weaker evidence only about the apps that have no healthy machine.
+ * every app if fra's heartbeat is overdue. On weaker evidence, such as a lagging replica in fra, it asks only about the
+ * apps that have no healthy machine.
  */
 import { relatedNames } from "@patina/placement";
 import type { FallbackRegions } from "./fallback-regions.js";

@@ -29,7 +29,10 @@ const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 
   FROM _patina_rows_placements`;
 const ORIGIN = "SELECT origin FROM _patina_origins WHERE idx = ?";
 
-/** `range` is an SQL condition. Returns undefined if a row is damaged, and the caller must use an ordinary query. */
+/**
+ * `range` is an SQL condition. Returns undefined if the range is empty or has a damaged row. The caller must then use
+ * an ordinary query.
+ */
 export function readPlacementsFast(
   database: ReplicatedDatabase,
   range: string,

@@ -11,7 +11,7 @@ import { Slices } from "@patina/system";
 export class IndexLoader {
   readonly #map: Rib;
   #running: Promise<void> | undefined;
-  /** Set by each request, and cleared when a pass over all rows begins. */
+  /** Set by each call of `reload`, and cleared when a pass over all rows begins. */
   #needsNewPass = false;
   #isClosed = false;
   #isLoaded = false;
@@ -20,7 +20,7 @@ export class IndexLoader {
     this.#map = map;
   }
 
-  /** False until the first run has read all rows. Until then an app that is missing from the map may still exist. */
+  /** False until the first load has read all rows. Until then an app that is missing from the map may still exist. */
   get isLoaded(): boolean {
     return this.#isLoaded;
   }
@@ -62,7 +62,7 @@ export class IndexLoader {
     try {
       while (this.#needsNewPass) {
         this.#needsNewPass = false;
-        await slices.yieldToRequests(); // Lets the event loop serve requests.
+        await slices.yieldToRequests();
         if (this.#isClosed) return;
         // Each iteration applies one more batch of rows to the map.
         for (const _ of this.#map.reloadInSteps()) {

@@ -62,7 +62,7 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
         await out.write(`${JSON.stringify(event)}\n`);
       };
       try {
-        // `fanOutQuery` queries the regions in parallel. It returns an `error` only if the SQL has failed in all of them.
+        // `error` is set only if the SQL has failed in all regions.
         const { error, answered, missing } = await fanOutQuery({
           targets,
           statement,

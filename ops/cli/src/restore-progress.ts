@@ -1,6 +1,6 @@
 /**
- * Shows the progress of a restore or rollback on stderr, with the transfer rate and the remaining time. It draws a
- * progress bar on a terminal, and prints JSON lines otherwise.
+ * Shows the progress of a restore or rollback on stderr, with the transfer rate and the remaining time. Depending on
+ * the output format and the terminal, it draws a progress bar, prints JSON lines, or shows nothing.
  */
 import type { Progress } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";

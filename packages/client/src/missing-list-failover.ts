@@ -17,7 +17,10 @@ export class MissingListFailover {
     this.#app = app;
   }
 
-  /** Call it when the agent at `url` has no list. Throwing makes the watch reconnect to the next agent. */
+  /**
+   * Call it when the agent at `url` has no list. Throwing makes the watch reconnect to the next agent. It does not
+   * throw for the last untried agent, or if the watch has come back to an agent that it has already tried.
+   */
   throwUnlessAllAgentsTried(url: string): void {
     const { agents, onRetry: warn = warnOfRetries } = this.#clientSettings;
     if (this.#triedUrls.has(url)) return;

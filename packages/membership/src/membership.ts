@@ -221,6 +221,7 @@ export class Membership {
       case "join":
       case "reconnect":
       case "reap":
+        // If a periodic task was rescheduled, only its latest timer runs it.
         if (this.#outbox.takeIfCurrent(timer.kind, timer.atMs)) this.#periodicTasks.run(timer.kind, now);
         return;
       default:

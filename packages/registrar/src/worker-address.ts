@@ -1,7 +1,7 @@
 /**
  * Tracks the address of the worker (this host) for the registrar, which needs it in two forms:
  *
- * - Service rows contain `host`, the name or IP address that the worker's agent advertises.
+ * - Service rows contain `host`, the name or IP address that the worker's agent advertises or the operator chose.
  * - Health checks connect to the IP addresses in `resolved` and `inner`. These are refreshed in the background, so that
  *   a check never waits for DNS.
  */

@@ -33,6 +33,7 @@ export function addSharesRoute(
       .map(({ id, region, weight = WEIGHTS.usual, share }) => ({ id, region, weight, share }));
     // The list is truncated, so it starts with one example of each combination of region and weight.
     const oneOfEach = new Map(allMachines.map((it) => [`${it.region} ${it.weight}`, it]));
+    // If the client has asked for tags, "no machine is healthy" (`none-passes`) refers only to the tagged machines.
     const texts = tags.length === 0 ? SHARE_TEXTS : { ...SHARE_TEXTS, "none-passes": NONE_TAGGED };
     return {
       app: name,

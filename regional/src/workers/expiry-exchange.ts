@@ -27,8 +27,8 @@ export class ExpiryExchange {
 
   /** Sends this agent's report, and returns each node's leases that count as expired. Call it every second. */
   exchange(ownReport: UnwrittenExpiries): ReadonlyMap<string, readonly string[]> {
-    // The replication layer sends `mailbox.own` to the peers. It lists the peers that could report an expiry in
-    // `asked`, and stores their bit masks in `heard`.
+    // The replication layer sends `mailbox.own` to the peers. `asked` lists the peers that it polls directly, and
+    // `heard` has the bit mask of each peer that has reported an expiry.
     const { lapses: mailbox, nodeId } = this.#daemon;
     mailbox.own = ownReport;
     const { heard: peerMasks, asked: runningDirectPeers } = mailbox;

@@ -1,6 +1,6 @@
 /**
  * Opens a checkpoint store with this host's clock and suitable timeouts. All commands, agents and child processes open
- * their store through this file, so all of them reject a store that the fleet has moved away from.
+ * their store through this file, so by default all of them reject a store that the fleet has moved away from.
  */
 import {
   type CheckpointStore,

@@ -45,8 +45,8 @@ export interface PruneReport extends Pick<Retention, "asOfMs" | "keep" | "go"> {
 const NOTHING = { manifests: 0, objects: 0, bytes: 0 };
 
 /**
- * Throws `retention-refused` if a safety check fails, or `checkpoint-damaged` if a manifest is unreadable. In both
- * cases nothing is deleted.
+ * A dry run or a forced run only reports failed safety checks, and any other run throws `retention-refused`. An
+ * unreadable manifest throws `checkpoint-damaged`. After either error, nothing has been deleted.
  */
 export async function prune(run: PruneOptions): Promise<PruneReport> {
   const { objects, cluster, noted, by, isDryRun, force } = run;

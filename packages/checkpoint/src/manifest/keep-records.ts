@@ -36,7 +36,7 @@ const NOTICES_MAX = 10_000;
 
 /**
  * Renews the spare if necessary, and recreates missing records. `revoked` lists the nodes that need a revocation
- * notice, in addition to those in the spare. The number of requests depends only on the number of owner records.
+ * notice, in addition to those in the spare. Notices are only listed, whereas each other record is read.
  */
 export async function backUpAndRecreateRecords(
   objects: ObjectStore,

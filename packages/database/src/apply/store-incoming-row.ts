@@ -22,8 +22,8 @@ export function storeInTable(
   const { stored, tombstone } = local;
   const appBefore = table.appOf(key, stored?.values);
   // The time of an app's latest change is computed from the app's rows, and must never decrease. If the newest row of
-  // `blog` moves to `shop`, `blog` is left with only older rows. `recordIfRowLeftApp` below therefore saves the time of the
-  // move for `blog`. It does nothing if the row stays in its app.
+  // `blog` moves to `shop`, `blog` is left with only older rows. `recordIfRowLeftApp` below therefore saves the time of
+  // the move for `blog`.
   const lastKnownApp = appBefore ?? tombstone?.app;
 
   const isDeletion = newValues === undefined;

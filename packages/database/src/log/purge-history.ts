@@ -4,7 +4,7 @@
  *
  * Each writer (origin) numbers its transactions (versions). Suppose that a writer's version 9 deleted a row at 10:00,
  * and that this database had the writer's versions 1-40 when it purged the tombstone. The _horizon_ is then 10:00, the
- * writer's _purged version_ is 9, and its _settled version_ is 40.
+ * writer's _purged version_ (in `_patina_collected`) is 9, and its _settled version_ is 40.
  */
 import { coversHeads, greatestHeads, type Heads, type Hlc, type OriginId } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";

@@ -31,7 +31,7 @@ const REMAINING_KEYS =
 export class Eraser {
   readonly #parts: EraserParts;
   readonly #batches: BatchEraser;
-  /** Drops whose data is not erased yet. */
+  /** The unfinished drops that can be erased now. Any others are waiting for the schema. */
   readonly #pending: Drop[];
   /** The schema here still shows a dropped name, because this member could not adopt the schema that hides it. */
   readonly #isWaitingForSchema: boolean;
@@ -54,11 +54,12 @@ export class Eraser {
     if (stillListedIds.length < finishedIds.length) writeMeta(parts.db, ERASED, stillListedIds.join(","));
   }
 
+  /** Whether `sweep` has work to do now. */
   get isDue(): boolean {
     return this.#pending.length > 0;
   }
 
-  /** Whether all dropped data is erased. */
+  /** Whether all dropped data is erased. A drop that is waiting for the schema is neither due nor done. */
   get isDone(): boolean {
     return !this.isDue && !this.#isWaitingForSchema;
   }

@@ -15,6 +15,7 @@ export function restoreHiddenColumns(rows: TableRows, touched: TouchedRow, row: 
   const remaining = [...savedValues];
   const values = rows.table.values.map(({ isHidden }, i) => (isHidden ? remaining.shift() : row.values[i]) ?? null);
   const changed = changedColumns(row.values.slice(0, values.length), values);
+  // `UNSTAMPED` is a placeholder: such a row gets its timestamp later in this transaction.
   if (changed.length > 0) rows.update(key, changed, values, row.clock ?? UNSTAMPED);
   return { ...row, values };
 }

@@ -67,7 +67,6 @@ async function answer(api: CatalogApi, c: Context, view: View, service?: string)
   // from `service`, because that name can also be a node, as in `/v1/health/node/iad-1`.
   const lookup = questionOf(api, view, query, c.req.param("name") ?? "", service);
   await api.untilLoaded();
-  // Subscribe to the app, and wait if newer data for the app is about to arrive.
   await api.subscribeAndCatchUp(lookup);
   // A blocking query waits here for a result that is newer than the client's index.
   const result = await cache.blockingQuery(lookup, query.index, query.waitMs, waiterOf(c));
@@ -77,9 +76,9 @@ async function answer(api: CatalogApi, c: Context, view: View, service?: string)
 }
 
 /**
- * Throws if the caller's token does not cover the app in the result. Consul's service names ignore case, but Patina's
- * app names do not. While a query for `web` is waiting, an app `Web` may appear and provide the result. A token that is
- * limited to `web` must not see the machines of `Web`.
+ * Throws if the result would reveal machines of an app that the caller's token does not cover. Consul's service names
+ * ignore case, but Patina's app names do not. While a query for `web` is waiting, an app `Web` may appear and provide
+ * the result. A token that is limited to `web` must not see the machines of `Web`.
  */
 function assertStillPermitted(
   { catalog }: CatalogApi,

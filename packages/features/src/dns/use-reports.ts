@@ -7,8 +7,8 @@ import type { ToMainThread } from "./protocol.js";
 import type { Bytes } from "./wire.js";
 
 /**
- * Names in use are reported after this much time or this many cache misses. That is well before the main thread would
- * evict them, either as idle or to make room for a flood of new names.
+ * Names in use are reported after this much time, or this many cache misses ("questions" to the main thread). That is
+ * well before the main thread would evict them, either as idle or to make room for a flood of new names.
  */
 const REPORT_USE_EVERY = { ms: 5000, questions: 500 };
 
@@ -34,7 +34,7 @@ export class UseReports {
     this.#nextReport.keys.push(name.key);
   }
 
-  /** Counts a cache miss that was sent to the main thread. `heartbeatMs` is the time of its latest heartbeat. */
+  /** Counts a cache miss. `heartbeatMs`, the time of the main thread's latest heartbeat, serves as the clock. */
   noteQuestion(heartbeatMs: number): void {
     this.#questionsSinceReport++;
     if (this.#questionsSinceReport >= REPORT_USE_EVERY.questions) this.#report(heartbeatMs);

@@ -52,7 +52,10 @@ export function weightedLocalities(regions: readonly RegionTargets[], list: Call
   );
 }
 
-/** Builds a region's localities, one per machine weight. `share` is the region's fraction of its priority's traffic. */
+/**
+ * Builds one locality for each weight among a region's healthy machines, or a single empty locality if none is healthy.
+ * `share` is the region's fraction of its priority's traffic.
+ */
 function regionLocalities({ region, targets }: RegionTargets, priority: number, share: number): Locality[] {
   const healthy = targets.filter(({ isHealthy }) => isHealthy);
   if (healthy.length === 0) return [{ region, priority, weight: 1, targets: [] }];

@@ -62,6 +62,7 @@ export class ReaderProcesses {
 
   #spawn(work: WorkKind): Reader {
     const { rowsMax, rowBytesMax, batchRows, startMs } = this.#limits;
+    // `isForWrites` only makes the process preload the code for writes. Any process can do any kind of work.
     const settings = { path: this.#databasePath, rowsMax, rowBytesMax, batchRows, isForWrites: work === WRITE };
     const onExit = (): void => {
       this.#all.delete(reader);

@@ -17,16 +17,13 @@ import { probe } from "./probe.js";
 import { addResult, firstTally, type Result, type Tally } from "./tally.js";
 import { addressLookupFor } from "./check-addresses.js";
 
-/**
- * A new service is probed this often for its first `STARTING_TRIES` probes, so that it need not wait a whole interval
- * for traffic.
- */
+/** The pause between quick tries, of which there are at most `STARTING_TRIES`, and after an ignored failure. */
 const STARTING_EVERY_MS = 250;
 const STARTING_TRIES = 20;
 export const EXPIRED: Result = { status: "critical", output: "TTL expired" };
 
 export interface CheckEvents {
-  /** Called when the status changes, or the first result arrives. */
+  /** Called when the status changes, and when the first result or the first output arrives. */
   readonly onChanged: () => void;
   /** Called when the check has been critical for its `removeAfterMs`, so that the service should be deregistered. */
   readonly onCriticalTooLong: () => void;
@@ -91,12 +88,12 @@ export class RunningCheck {
     return { status: this.#tally.status, output: this.#tally.output };
   }
 
-  /** False until the first probe has ended. */
+  /** False until a probe has counted. Always true for a TTL check, which has no probes. */
   get hasResult(): boolean {
     return this.#hasResult;
   }
 
-  /** Applies a service's update to a TTL check, and restarts the TTL. */
+  /** Applies a service's update, or the expiry, to a TTL check. The TTL restarts unless the result is critical. */
   report(result: Result): void {
     this.#nextTimer?.cancel();
     if (result.status !== "critical") this.#scheduleNext(() => this.report(EXPIRED), this.check.intervalMs);

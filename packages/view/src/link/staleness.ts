@@ -1,6 +1,6 @@
 /**
  * Tracks how far a remote agent's replica lags behind its own region, as that agent reports it. If the agent reports a
- * lag of 10 s at 12:00:40, its replica may lack the changes since 12:00:30. That time is kept as `sinceMs`.
+ * lag of 10 s at 12:00:40, its replica may lack the changes since 12:00:30. `sinceMs` keeps that time, less a margin.
  *
  * This lag is kept apart from the connection's lag, because only the latter decides when a region's machines expire.
  */

@@ -1,7 +1,7 @@
 /**
  * Builds the status with which a router answers its workers' pings. The router caches apps over one connection (link)
- * to each region. The status says how far those links lag, so that a worker knows the age of its apps. It also lists
- * the router's problems, so that a worker can prefer a better router.
+ * to each region. The status says how far those links lag, so that a worker knows how far its apps lag. It also
+ * lists the router's problems, so that a worker can prefer a better router.
  */
 import type { RegionLink } from "../sources/region-answers.js";
 import type { AgentStatus } from "../wire/messages.js";
@@ -23,7 +23,7 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
     return lacksCurrentAgent || lacksHeartbeats;
   }).length;
 
-  // Failed links do not count towards the lag. The age of their data is sent with each app instead.
+  // Leave out failed links. If the link to fra is down, each app with machines in fra carries that lag itself.
   const workingLinks = allLinks.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
   const { sharedMs, slow } = summariseLags(workingLinks, nowMs);
 

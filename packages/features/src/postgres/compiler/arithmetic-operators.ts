@@ -3,8 +3,8 @@
  * SQLite's SQL. SQLite reports neither overflow nor division by zero, so most operators become calls of checked
  * functions. For example, `a + b` on integers becomes `patina_integer('+', a, b)`.
  *
- * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. The type `unknown` belongs to a literal
- * or parameter that takes its type from its context, and `any` to a value whose type is known only at run time.
+ * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. The type `unknown` belongs to a
+ * literal or parameter that takes its type from its context, and `any` to a value whose type is known only at run time.
  */
 import { sqlStateError } from "../refusals.js";
 import { isNumber, isTime, type SqlType } from "../values/sql-types.js";

@@ -29,7 +29,7 @@ export function commonType(values: readonly ValueInfo[], use: "comparison" | "ch
     if (isComparison && isTime(type) && isTextOrAny(common)) return type;
     if (isComparison && isTime(common) && isTextOrAny(type)) return common;
     if (common === "any" || type === "any") return "any";
-    // Otherwise the wider type wins. `convertsImplicitly(from, to)` is true from an integer to a float, for example.
+    // Otherwise the wider type wins, such as a float over an integer.
     if (convertsImplicitly(common, type)) return type;
     if (convertsImplicitly(type, common)) return common;
     const cause = `the types ${common} and ${type} cannot be ${isComparison ? "compared" : "matched"}`;

@@ -59,7 +59,7 @@ export class Preference {
     await Promise.all(trials);
   }
 
-  /** The agents that were named before this one. */
+  /** The agents that are listed before this one. */
   before(url: string): readonly string[] {
     return this.userOrder.slice(0, this.userOrder.indexOf(url));
   }

@@ -126,8 +126,8 @@ export interface ClusterFacts {
   /** A warning that the observer's own certificate expires soon. */
   readonly ownEnding?: string | undefined;
   /**
-   * The number of agents that the observer cannot reach, or has not asked because it uses a local socket. `seenBy` is
-   * the agent whose view of them is used instead.
+   * The number of agents that the observer has no direct response from. They are unreachable, or, with `isUnasked`, the
+   * observer uses a local socket and has not tried. `seenBy` is the agent whose view of them is used instead.
    */
   readonly unreached?:
     | { readonly agents: number; readonly seenBy: string | undefined; readonly isUnasked?: boolean }

@@ -21,14 +21,15 @@ export interface QueryTargets {
   /** How error messages refer to these agents, such as "the global tier". */
   readonly what: string;
   /**
-   * `routers` and the workers of a `standalone` fleet know the whole fleet. Other `workers` know only their region, but
-   * can still resolve a single app: a worker queries its own routers, and flags an incomplete result.
+   * - `routers`: the agents are routers, which know the whole fleet.
+   * - `standalone`: the agents are the workers of a standalone fleet, and so also know the whole fleet.
+   * - `workers` with `partialViewError`: the workers cannot speak for the whole fleet.
+   * - `workers` without that error: no worker has reported its setup, so the fleet may or may not be standalone.
+   *
+   * Any worker can resolve a single app, because it queries its own routers, and flags an incomplete result.
    */
   readonly kind: "routers" | "standalone" | "workers";
-  /**
-   * The error to throw if a query needs the whole fleet. It is set only for the kind `workers`, and is missing if no
-   * worker has reported its setup, because the fleet may then still be standalone.
-   */
+  /** The error to throw if a query needs the whole fleet. */
   readonly partialViewError?: AppError;
 }
 
@@ -69,8 +70,10 @@ function targetsWithoutRouters(
 }
 
 /**
- * Returns agents that know the whole fleet, for queries that a worker would answer from its own region alone. Throws
- * `region-unreachable` if the available workers may know only part of it.
+ * Chooses the agents for a query that needs the whole fleet. There are three outcomes:
+ * - Routers are known, or the fleet is standalone: the result's agents know the whole fleet.
+ * - The caller is denied access to the setup: the result has the kind `workers`, and the check is left to the workers.
+ * - Otherwise, this function throws. If the workers may know only part of the fleet, the code is `region-unreachable`.
  */
 export async function wholeFleetTargets(fleet: Fleet): Promise<QueryTargets> {
   // Prefer the routers even if the command uses a tunnel to a worker, because they may be directly reachable.
@@ -91,7 +94,7 @@ export async function wholeFleetTargets(fleet: Fleet): Promise<QueryTargets> {
   return { ...targets, kind: "standalone" };
 }
 
-/** Returns a client for an agent that knows the whole fleet. Throws `region-unreachable` if there is none. */
+/** Returns a client for one of the `wholeFleetTargets`. Throws `region-unreachable` if there is none. */
 export async function findFleetAgent(fleet: Fleet): Promise<PatinaClient> {
   const { agents, what } = await wholeFleetTargets(fleet);
   return findAgent(agents, what);

@@ -68,6 +68,7 @@ export class Registrar {
       this.#logNewProblems(new Set(problems));
       releaseWaiters();
       await delay(pauseMs, undefined, { signal }).catch(() => undefined); // `wake` ends the pause.
+      // Gather further changes only if that delays no Consul API request.
       if (this.#waiters.isEmpty) await delay(GATHER_MS);
     }
     await renewing;

@@ -7,9 +7,9 @@
 import type { ChangedRow } from "@patina/base";
 import { type AppRows, idOf } from "./app-rows.js";
 
-/** An app with fewer rows is not cached, and is read in full after each change. */
+/** An app with fewer rows is cached only if it is shortened. Otherwise, all its rows are read after each change. */
 const KEPT_ROWS_MIN = 33;
-/** A shortened app is retried with full rows at most this often, and only if it has changed or its budget has grown. */
+/** The shortest interval between attempts to read a shortened app with its long values. */
 const TRY_WHOLE_EVERY_MS = 30_000;
 /** The factor by which a shortened app's budget must grow to justify a retry. */
 const BUDGET_GROWTH_FACTOR = 1.1;
@@ -27,12 +27,15 @@ export class CachedApp {
     this.lastUsedAtMs = nowMs;
   }
 
-  /** A shortened app is kept even if it has few rows, so that it can be retried with full rows. */
+  /** A shortened app is kept even if it has few rows, so that it can be retried with its long values. */
   get isWorthCaching(): boolean {
     return this.rows.size >= KEPT_ROWS_MIN || this.rows.isShortened;
   }
 
-  /** Reading row by row is about half as fast as reading in bulk, so it pays only for up to half of the rows. */
+  /**
+   * A full read fetches all rows in bulk, which is about twice as fast per row. It is chosen once the outdated rows
+   * exceed half of the rows by a margin of `KEPT_ROWS_MIN`.
+   */
   get isFasterToReadInFull(): boolean {
     return this.#outdatedRows.size > KEPT_ROWS_MIN + this.rows.size / 2;
   }
@@ -51,7 +54,7 @@ export class CachedApp {
     return true;
   }
 
-  /** Whether a shortened app is worth another attempt with its full rows. */
+  /** Whether a shortened app is worth another attempt with its long values. */
   mayFitNow(nowMs: number, budgetBytes: () => number): boolean {
     if (nowMs - this.fullReadAtMs <= TRY_WHOLE_EVERY_MS) return false;
     if (this.#hasChangedSinceFullRead) return true; // The app may have shrunk.

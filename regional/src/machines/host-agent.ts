@@ -1,7 +1,7 @@
 /**
- * The interfaces through which the code that tracks hosts (`WorkerTracking` and its components) reaches the outside world.
- * In production they are implemented by the daemon, `PeerFinder` and a file on disk. The simulator supplies its own
- * implementations, so that it can run the same code in virtual time.
+ * The interfaces through which the code that tracks hosts (`WorkerTracking` and its components) reaches the outside
+ * world. In production they are implemented by the daemon, `PeerFinder` and a file on disk. The simulator supplies its
+ * own implementations, so that it can run the same code in virtual time.
  */
 import type { Daemon } from "@patina/daemon";
 import type { Roll } from "@patina/endpoints";

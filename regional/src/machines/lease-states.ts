@@ -73,7 +73,7 @@ export class LeaseStates {
     const cached = this.#leaseSummaries.get(worker);
     if (cached !== undefined) return cached;
     const leases = this.leasesOf(worker);
-    // A lease's `source` is its name, and its `report` is the registrar's status as JSON, which `parseRegistrarReport` parses.
+    // A lease's `source` is its name, and its `report` is the registrar's status as JSON.
     const summary = {
       expiredPrefixes: leases.filter((it) => it.isLapsed).map((it) => rowPrefix(worker, it.source)),
       validPrefixes: leases.filter((it) => !it.isLapsed).map((it) => rowPrefix(worker, it.source)),
@@ -115,7 +115,8 @@ export class LeaseStates {
 
   /**
    * Whether a node's report of expiries counts for this worker. When a host is replaced, several hosts (nodes) can have
-   * the same worker name, but only one holds the name. The other hosts know nothing about the holder's registrars.
+   * the same worker name, but only one holds the name. The other hosts know nothing about the holder's registrars, so
+   * their reports serve only as a fallback.
    */
   #representsWorker(node: string, worker: string): boolean {
     const { holdsName, writes: mayWrite } = HOST_STATES[this.#workers.stateOf(node)];

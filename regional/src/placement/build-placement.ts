@@ -43,7 +43,7 @@ export function buildPlacement(
   const { missing, expectsNoOtherRegion } = coverage;
   const ordered = nearestFirst(foundIn, near ?? ownRegion, (it) => view.regions.get(it));
   const regions = ordered.map((it) => withAtMostMachines(it, INSTANCES_MAX, rules));
-  // A region is not whole if some of its machines or values were left out, for example by the limit above.
+  // The response is also incomplete if any machines or values were left out, for example by the limit above.
   const complete = coverage.complete && regions.every(hasAllMachineData);
   const resultIfEmpty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : resultIfEmpty;

@@ -42,6 +42,7 @@ async function listThroughLocalAgents(fleet: Fleet, clusters: readonly string[])
   const clustersOnHost = new Set(entryAgentsOf(fleet).map(({ cluster }) => cluster));
   const byCluster = new Map<string, CatalogEntry[]>();
   for (const cluster of clusters) {
+    // If only one cluster is wanted, it is never skipped, so that a failure to reach it is reported as an error.
     if (clusters.length > 1 && !clustersOnHost.has(cluster)) {
       note(`${cluster} is left out, because this host has no agent in that cluster.`);
       continue;

@@ -2,7 +2,8 @@
  * Chooses the steps that `patina apps explain` prints under "What to do next", and returns them with the verdict:
  *
  * 1. A remedy for each kind of fault that keeps machines from getting traffic, such as ending a worker's drain.
- * 2. An undo for each suspect disruption, which is a run of changes that removed endpoints or changed their addresses.
+ * 2. An undo for each suspect disruption. A disruption is a run of changes that removed endpoints or changed their
+ *    addresses, and it is suspect if it is recent and unusual.
  * 3. If there is neither, one general step, such as checking the spelling of the app's name.
  */
 import { REASON_TEXTS } from "@patina/endpoints";

@@ -77,6 +77,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const { etc, data } = flags;
   const hostRegisterArgs = flags.register === undefined ? undefined : parseRegisterFlags(flags.register);
   const joined = await installHostFiles(sources, flags);
+  // If the bundle conflicts with a running agent, `installHostFiles` has printed why, and has set the exit status.
   if (joined === "conflict") return;
   const { cluster, config, isKept: wasEditedByHand } = joined;
   const fleetRegisterArgs = joined.register === undefined ? undefined : parseRegisterFlags(joined.register);

@@ -36,7 +36,8 @@ export function checkpointArgument(text: string): string {
 
 /**
  * A clock time that is still ahead today would be read as yesterday. A user who types 15:00 at 14:10 probably means
- * another time zone, and must not get a checkpoint that is almost a day old.
+ * another time zone, and must not get a checkpoint that is almost a day old. A time that is at least 12 hours
+ * ahead, such as 23:50 typed at 00:10, is accepted as yesterday's.
  */
 function rejectLaterToday(text: string): void {
   const today = parseTime(`today ${text}`);

@@ -62,7 +62,7 @@ export class DeltaParents {
 
   /**
    * Whether the parent is still in the store. An operator may have emptied the bucket, and a delta without its parent
-   * cannot be restored.
+   * cannot be restored. A missing parent is also reported through `onVanished`.
    */
   async existsInStore({ id }: Manifest): Promise<boolean> {
     const { objects, database, onVanished } = this.#options;

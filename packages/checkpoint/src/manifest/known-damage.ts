@@ -25,7 +25,7 @@ export class KnownDamage {
   readonly damaged: Damaged[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
-  /** The parent of each manifest that was read; null for a base. */
+  /** The parent of each checkpoint that was looked up. It is null for a base, and if the manifest was unreadable. */
   readonly #parents = new Map<string, string | null>();
   /** Checkpoints for which a manifest on the way back to the base could not be read. */
   readonly #brokenChains = new Set<string>();
@@ -53,7 +53,7 @@ export class KnownDamage {
     this.#firstError ??= thrown;
   }
 
-  /** Like `record`, but always rules out `id` itself, whichever checkpoint the error names. */
+  /** Like `record`, but always makes `id` itself unusable, whichever checkpoint the error names. */
   recordBrokenChain(id: string, thrown: unknown): void {
     this.record(id, thrown);
     this.#brokenChains.add(id);
@@ -98,7 +98,7 @@ export class KnownDamage {
     return [...this.#excluded].filter((id) => !parents.has(id));
   }
 
-  /** Returns the damaged checkpoints among these tips and their ancestors, or all of them if no cause can be traced. */
+  /** Returns the damaged checkpoints among these tips and their ancestors. If none is found, returns all damage. */
   causesOfLosing(tipIds: readonly string[]): Damaged[] {
     if (tipIds.length === 0) return [];
     const tipsAndAncestors = new Set<string>();

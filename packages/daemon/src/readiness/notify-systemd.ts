@@ -1,6 +1,6 @@
 /**
- * Tells systemd that the agent has finished starting. `systemctl restart` therefore returns only once the agent works,
- * and fails if the agent cannot start.
+ * Tells systemd that the agent has finished starting. `systemctl restart` therefore waits up to 30 seconds for the
+ * agent to become ready, and fails if the agent cannot start.
  */
 import { execFile } from "node:child_process";
 import type { Readiness } from "@patina/api";
@@ -14,7 +14,7 @@ import type { Logger } from "@patina/telemetry";
 const READY_WITHIN_MS = 30_000;
 const POLL_EVERY_MS = 100;
 
-/** Notifies systemd as soon as the agent is ready. The returned function cancels the wait. */
+/** Notifies systemd as soon as the agent is ready, or at the time limit. The returned function cancels the wait. */
 export function notifySystemd(readiness: () => Readiness, log: Logger): () => void {
   const untilMs = monotonicMs() + READY_WITHIN_MS;
   const polling = setInterval(() => {

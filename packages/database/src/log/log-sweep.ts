@@ -1,8 +1,9 @@
 /**
  * Removes dead keys from the change log, in batches, for `ChangeLog`. The log's entries list the keys of the rows that
- * each version (transaction) wrote. A key is dead once a later version has overwritten its row.
+ * each version (transaction) wrote. A key is dead once a later version has overwritten its row. `#keysToKeep`
+ * describes the one case in which a dead key has to stay.
  *
- * If any key in a batch is dead, all its entries are deleted and written again. Entries that shrink in place would
+ * To remove a key, all entries of its batch are deleted and written again. Entries that shrink in place would
  * leave their pages nearly empty, because SQLite merges pages only when almost nothing is left on them.
  */
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -54,21 +55,21 @@ export class LogSweep {
     const { after, kept } = this.#sweepProgress ?? { after: BEFORE_FIRST_ENTRY, kept: 0 };
     const { entries, checkedCount } = this.#readBatch(after, keysMax);
     const prunedEntries = entries.map((entry) => ({ entry, keys: this.#keysToKeep(entry) }));
-    const liveCount = prunedEntries.reduce((total, { keys }) => total + keys.length, 0);
+    const keptInBatch = prunedEntries.reduce((total, { keys }) => total + keys.length, 0);
     const [origin, version, part] = entries.at(-1) ?? after;
     const batchEnd: LogPosition = [origin, version, part];
-    const hasDeadKeys = liveCount < checkedCount;
-    if (hasDeadKeys) {
+    const hasKeysToRemove = keptInBatch < checkedCount;
+    if (hasKeysToRemove) {
       this.#deleteRange.run(...after, ...batchEnd);
       for (const { entry, keys } of prunedEntries) this.#putBack(entry, keys);
     }
     // A batch that is not full has reached the end of the log.
     if (checkedCount < keysMax) {
       this.#sweepProgress = undefined;
-      return { isLast: true, liveKeysInLog: kept + liveCount };
+      return { isLast: true, liveKeysInLog: kept + keptInBatch };
     }
-    this.#sweepProgress = { after: batchEnd, kept: kept + liveCount };
-    return { isLast: false, removedKeys: checkedCount - liveCount };
+    this.#sweepProgress = { after: batchEnd, kept: kept + keptInBatch };
+    return { isLast: false, removedKeys: checkedCount - keptInBatch };
   }
 
   #readBatch(after: LogPosition, keysMax: number): { entries: Entry[]; checkedCount: number } {

@@ -13,6 +13,7 @@ interface ColumnChanges {
   readonly removed: readonly Column[];
   /** Ordinary columns with another type, default or constraint. */
   readonly redefined: readonly Column[];
+  /** Generated columns that are removed or redefined, and all virtual ones if an ordinary column is redefined. */
   readonly generatedToDrop: readonly Column[];
   /** Whether some column will be dropped and then added again. */
   readonly recreatesColumn: boolean;

@@ -36,12 +36,10 @@ export class Registrars {
     return rows.map(([source, lapsed, boot, report]) => ({ source, isLapsed: Number(lapsed) !== 0, boot, report }));
   }
 
-  /** Returns the write that stores a registrar's state. */
   buildWrite(worker: string, { source, isLapsed, boot, report }: RegistrarState): RowWrite {
     return { table: this.table, values: { worker, source, lapsed: isLapsed ? 1n : 0n, boot, report } };
   }
 
-  /** Returns the write that deletes a registrar's row. */
   buildDeletion(worker: string, source: string): RowWrite {
     return { table: this.table, values: { worker, source }, deleted: true };
   }

@@ -50,7 +50,7 @@ export async function startListeners(daemon: Daemon, { address, adminSocket, tok
     address,
     token: { key: "corrosion.token", text: token },
     // Callers without a credential get the permission `api.anonymous`, even if this listener and the agent's own API
-    // have different IP addresses.
+    // have different IP addresses. At a different address that other hosts can reach, they get at most `read`.
     inheritsAnywhere: true,
     protocol: (auth) => httpApi(daemon, agentOf(daemon, auth, readers, lag), lag),
   });
@@ -84,7 +84,7 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
     write: async (statements, asker) => agent.write({ kind: "statements", statements }, asker),
     query: async ({ sql, params }, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
     subscribe: async (idOrQuery, given, signal) => {
-      const options = { ...given, isCorrosion: true };
+      const options = { ...given, isCorrosion: true }; // Selects Corrosion's format for the stream's lines.
       // A client either resumes a subscription by its id, or starts one with SQL.
       return typeof idOrQuery === "string"
         ? liveQueries.attach(idOrQuery, options)

@@ -5,8 +5,8 @@
  * This file keeps harmful rows out of the map. It ignores a row that an operator has switched off, and quarantines a
  * row that is invalid or has crashed the process. In both cases, the map keeps the row's previous content.
  *
- * The map then differs from the stored row. That would mislead iad, which verifies its stored routes by asking for
- * checksums of the map. So any checksum that covers such a row is withheld, and iad reads the stored rows instead.
+ * The map may then differ from the stored row. That would mislead iad, which verifies its stored routes by asking for
+ * checksums of the map. A checksum that may be wrong is therefore withheld, and iad reads the stored rows instead.
  */
 import type { Fib, Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
@@ -99,12 +99,12 @@ export class RowFilter {
     return retained;
   }
 
-  /** Returns `count` checksums of the region's routes. Those that cover an ignored or quarantined row are null. */
+  /** Returns `count` checksums of the region's routes. A withheld checksum is null. */
   reliableSums(region: string, count: number): (number | null)[] {
     return this.#checksums.reliableSums(region, count);
   }
 
-  /** Forgets which rows were ignored. Call this before reloading all rows. */
+  /** Call this before reloading all rows. */
   forgetIgnoredRows(): void {
     this.#checksums.forgetIgnoredRows();
   }

@@ -34,7 +34,7 @@ export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z
   return [...new Set(dirs.map((dir) => resolve(dir)))];
 }
 
-/** `programs` are the directories of Node and of Patina. */
+/** `written` is the result of `writtenDirs`, and `programs` are the directories of Node and of Patina. */
 export function dropInText(written: readonly string[], programs: readonly string[]): string {
   // systemd expands `%` unless it is doubled. The prefix `-` makes it ignore a path that does not exist.
   const settingLines = (key: string, paths: readonly string[], prefix = ""): string[] =>

@@ -84,6 +84,7 @@ async function perform(request: LiveRequest, reply: (reply: LiveReply) => void):
       live.onChanges(request.changes);
       // The clients of these queries have waited too long for a consistent result, which a full run guarantees.
       for (const id of request.overdue) live.runWhole(id);
+      // `running` lists the queries that are not up to date yet. If `isAwake` is false, no changes need to be sent.
       return reply({ kind: "applied", running: live.running(), isAwake: live.hasActiveQueries });
     case "stop":
       await runs.close();

@@ -27,7 +27,7 @@ export interface RollCall {
   readonly voters: readonly NodeId[];
   readonly isSmallCluster: boolean;
   readonly down: ReadonlySet<NodeId>;
-  /** The members that are down, plus, in a small cluster only, those that are suspected. */
+  /** The members that are down, plus, in a small cluster only, those that are suspected or disconnected. */
   readonly downOrSuspected: ReadonlySet<NodeId>;
   /** How many responding members have a lower id than this one, and so get their turn to write a record first. */
   readonly lowerIdCount: number;
@@ -35,7 +35,7 @@ export interface RollCall {
 
 export function takeRollCall({ members, origin }: DatabasePort, config: AgentConfig, liveness: Liveness): RollCall {
   const self = originNode(origin);
-  const { heardOf: live, isSuspectOrDisconnected: isSuspected, returned = [] } = liveness;
+  const { heardOf: live, isSuspectOrDisconnected, returned = [] } = liveness;
   const voters = [...new Set([...members.voters(), ...returned])];
   // Unlike the voters, the roster includes the members that are listed as departed.
   const others = members.roster().filter((node) => node !== self);
@@ -44,7 +44,8 @@ export function takeRollCall({ members, origin }: DatabasePort, config: AgentCon
   // A large cluster ignores suspicions. Suppose that a network partition has just begun. This member soon suspects its
   // direct peers on the other side, but knows the other members there only through gossip, so they still look alive.
   // Even on the smaller side, it would count a majority, and record the suspects as dead.
-  const isDownOrSuspected = (node: NodeId): boolean => isDown(node) || (isSmallCluster && isSuspected(node));
+  const isDownOrSuspected = (node: NodeId): boolean =>
+    isDown(node) || (isSmallCluster && isSuspectOrDisconnected(node));
   return {
     self,
     voters,

@@ -90,14 +90,11 @@ async function warnOfOldStore(
   );
 }
 
-/**
- * Commits the restore. `opening` is the generation's initial checkpoint. Throws `checkpoint-conflict` if another
- * operator was first.
- */
+/** Commits the restore. Throws `checkpoint-conflict` if another operator was first. */
 export async function openNextGeneration(
   restore: RestoreCluster,
   objects: ObjectStore,
-  opening: Manifest,
+  initialCheckpoint: Manifest,
   plan: RestorePlan,
 ): Promise<void> {
   const { cluster, reason, asked: requester } = restore;
@@ -106,11 +103,12 @@ export async function openNextGeneration(
     generation: plan.generation,
     parent: plan.generation - 1,
     reason: requester?.reason ?? reason,
-    manifestId: opening.id,
+    manifestId: initialCheckpoint.id,
     // All writes of the new generation must have timestamps above this floor.
-    floor: String(timestampFloorOf(opening, atMs)),
+    floor: String(timestampFloorOf(initialCheckpoint, atMs)),
     atMs,
     by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
+    // `refused` lists the checkpoints that the restore did not trust, such as those of a revoked host.
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
     resume: JSON.stringify({ request: requestIdentity(restore), plan }),
   });

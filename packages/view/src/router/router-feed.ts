@@ -55,8 +55,8 @@ export class RouterFeed implements FeedSource {
     this.#heldApps = new HeldApps({
       view,
       config,
-      // A name that is not an app, such as a typo, has a smaller quota. The router can be sure of that only once its
-      // index of apps (`links.view`) is completely loaded.
+      // A name that is not an app, such as a typo, has a smaller quota. The router can rule out that the app exists
+      // only once its index of apps is completely loaded.
       isUnknown: (app) => !view.isKnown(app) && links.index.complete,
       onChanged: (app) => this.feed.changed(app),
     });

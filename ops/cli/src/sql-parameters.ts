@@ -1,7 +1,7 @@
 /**
  * Converts the `-p` values of `patina query` and `patina exec` from command-line text into typed SQL parameters. `null`
- * becomes NULL, a value in JSON quotes is text, and a plain number is a number. A value stays text if converting it
- * would lose its spelling: `007` is always text, and `1.10` is text if it is stored in or compared with a text column.
+ * becomes NULL, a value in JSON quotes is text, and a plain number is a number. Some numbers would lose their
+ * spelling: `007` therefore always stays text, and `1.10` does if it is stored in or compared with a text column.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";

@@ -25,7 +25,8 @@ export class WatchedPlacement {
 
   /**
    * Applies a batch of events from the agent at `url`, and returns the placement after each change. Throws if the
-   * agent's release is too old, or if the agent has no endpoint list. The watch then reconnects to the next agent.
+   * agent's release is too old, or if the agent has no endpoint list and another agent has yet to be tried. The watch
+   * then reconnects to the next agent.
    */
   apply(events: readonly unknown[], url: string): Placement[] {
     try {

@@ -85,7 +85,7 @@ export class KubernetesLeases {
 /** Takes an overdue lease to its next stage. Returns undefined while a flagged lease's grace period lasts. */
 function flagOrExpire(state: RegistrarState, overdueSeconds: number, wallMs: number): RegistrarState | undefined {
   const report = parseRegistrarReport(state.report);
-  const flaggedAtMs = report.silentSinceMs;
+  const flaggedAtMs = report.silentSinceMs; // A lease is flagged by setting this field.
   if (flaggedAtMs === undefined) return { ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) };
   // The flag's timestamp survives restarts and moves of the lease. This agent's own count limits the wait in case a
   // clock that was ahead wrote that timestamp.

@@ -1,7 +1,7 @@
 /**
  * Decides whether a region's row for a machine is current, or is a duplicate caused by a move between regions.
- * Each region keeps one note about the machine's last move there, and the latest note of all decides. These are the
- * notes of a move from iad to fra, from the earliest to the latest:
+ * Each region keeps one note about the machine's last move there, and the latest note of all normally decides. These
+ * are the notes of a move from iad to fra, from the earliest to the latest:
  *
  *   kept by   note                 the current row is in (`currentRegionOf`)
  *   iad       "leaving for fra"    iad

@@ -49,8 +49,8 @@ interface StateEffects {
   /** Whether the host's agent may write its worker's rows. Even a removed host may. */
   readonly writes: boolean;
   /**
-   * Whether the host is counted when an agent checks that it can reach at least half of its region. An evicted host
-   * never is. `until-departed` means until the region has recorded the host's `departure`.
+   * Whether the host counts towards a majority, when an agent checks that it can reach at least half of its region. An
+   * evicted host never does. `until-departed` means until the region has recorded the host's `departure`.
    */
   readonly votes: "yes" | "until-departed" | "no";
   /** Whether a newer host with the same worker name must wait. Hosts queue by age, so `waiting` blocks too. */
@@ -133,7 +133,6 @@ export function nameHolderAmong(
   return nodes.find((node) => HOST_STATES[presences.get(node) ?? "gone"].holdsName);
 }
 
-/** Whether the agent counts towards majorities. */
 export function countsTowardsMajority({ isEnlisted, departure }: AgentSeen, presence: Presence): boolean {
   if (!isEnlisted) return false;
   const rule = HOST_STATES[presence].votes;

@@ -83,9 +83,9 @@ async function differencesOf(agents: readonly FleetAgent[]): Promise<Differences
   return { sameHoldings, buckets };
 }
 
-/** Fetches an agent's digests. `buckets` is the name of a table whose buckets should be included. */
-async function reportOf({ api }: FleetAgent, buckets?: string): Promise<Report> {
-  return new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getDigest, { query: { buckets } });
+/** Fetches an agent's digests. If `table` is given, the digests of its buckets are included. */
+async function reportOf({ api }: FleetAgent, table?: string): Promise<Report> {
+  return new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getDigest, { query: { buckets: table } });
 }
 
 function haveSameHoldings(reports: readonly Report[]): boolean {

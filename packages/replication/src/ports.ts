@@ -73,8 +73,8 @@ export interface DeletionsPort {
   /** Records that this replica has caught up with every member. Throws `store-failed`. */
   noteCaughtUp(): void;
 
-  // `latestPurgedVersions`, `horizon` and `versionsHeldAtPurge` describe past purges, and may throw `store-failed`. In their examples, A's
-  // version 9 deleted a row at 10:00, and this replica purged the tombstone when it had A's versions up to 40.
+  // The next three entries describe past purges, and may throw `store-failed`. In their examples, A's version 9 deleted
+  // a row at 10:00, and this replica purged the tombstone when it had A's versions up to 40.
 
   /**
    * Returns the latest versions whose tombstones were purged, here or by a peer whose rows were merged: `{ A: 9 }`. The

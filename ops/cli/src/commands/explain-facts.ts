@@ -57,7 +57,8 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
  */
 async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<ResolvingAgent> {
   const { kind, workers: fallbackByRegion } = resolving;
-  // `fallbackByRegion` has one worker per region, and is set only if all routers have already been tried in vain.
+  // The kind "workers" covers two cases. If all routers have been tried in vain, `fallbackByRegion` has one worker per
+  // region. Otherwise it is undefined, and the routers are still worth trying.
   const haveRoutersFailed = fallbackByRegion !== undefined;
   if (kind !== "workers" || haveRoutersFailed) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);

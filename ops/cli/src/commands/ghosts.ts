@@ -1,14 +1,14 @@
 /**
- * Tells the operator how to remove ghosts, which are apps that the global index still lists for a region that no longer
- * has them. A region that loses many apps at once, for example in a restore, does not withdraw them until an operator
- * confirms it. `patina verify` and the restore commands print these hints.
+ * Tells the operator how to remove stale apps (`ghosts`), which the global index still lists for a region that no
+ * longer has them. A region that loses many apps at once, for example in a restore, does not withdraw them until an
+ * operator confirms it. `patina verify` and the restore commands print these hints.
  */
 import { AppError } from "@patina/base";
 import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/operator";
 import { counted, note } from "../output.js";
 import { type FleetFlags, addFleetFlag } from "./suggestions.js";
 
-/** A region removes up to this many lost apps from the index by itself, so these need no hint. */
+/** A region removes up to this many lost apps from the index by itself, so a restore does not warn of so few. */
 const NEVER_HELD_MAX = 10;
 
 export function staleIndexHints({ ghosts }: IndexCheck, flags: FleetFlags): string[] {
@@ -18,7 +18,7 @@ export function staleIndexHints({ ghosts }: IndexCheck, flags: FleetFlags): stri
   );
 }
 
-/** Prints a hint if a region that was just restored or rolled back has left many ghosts in the index. */
+/** Prints a hint if a region that was just restored or rolled back has left many stale apps in the index. */
 export async function warnOfStaleIndexApps(fleet: Fleet, region: string, flags: FleetFlags): Promise<void> {
   try {
     const { ghosts } = await checkIndex(

@@ -15,7 +15,7 @@ const JOINED_WITHIN_MS = 30_000;
 
 /**
  * Returns the workers that are running in the new region and not in the old one. If workers have stopped for the split,
- * waits briefly for one of them to arrive.
+ * waits briefly for one of them to arrive. Throws if no worker has arrived.
  */
 export async function arrivedWorkers(initialSplit: Split): Promise<{ split: Split; workers: string[] }> {
   const { from, to, flags } = initialSplit;

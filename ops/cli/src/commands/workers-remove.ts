@@ -1,7 +1,8 @@
 /**
  * Implements `patina workers remove`, which takes hosts out of the fleet. There are three kinds of `Host`:
  *
- * - A worker, which runs apps and has a count of `machines`. It is evicted from its cluster, and its rows are deleted.
+ * - A worker, which runs apps and has a count of `machines`. It is evicted from its cluster, and its rows are deleted
+ *   unless `--keep-rows` is given.
  * - Another cluster member, such as a router. It has no `machines`, and is only evicted.
  * - A host that is known only from the fleet directory, the operator's local list of hosts and keys. It has no `client`
  *   for its cluster, so it cannot be evicted.
@@ -76,7 +77,7 @@ async function remove(names: readonly string[], flags: RemoveFlags): Promise<voi
     note(pc.dim("Its certificate stays valid. If the host is gone for good, run this again with --revoke."));
 }
 
-/** Revokes the host's certificates, removes it from the fleet directory, and waits until its cluster has dropped it. */
+/** Revokes the host's certificates, removes it from the fleet directory, and waits until gossip declares it dead. */
 async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Promise<void> {
   const { name, cluster, nodes, client, listed: directoryEntry } = host;
   if (client !== undefined) {

@@ -1,7 +1,8 @@
 /**
  * Writes error responses directly to a socket, for requests that never reach a route, such as a rejected WebSocket
  * upgrade or a request with oversized headers. These responses have the same JSON format as the errors of routes,
- * because they are the only explanation that the client gets.
+ * because they are the only explanation that the client gets. A request that is invalid HTTP, or that times out, gets
+ * at most a status without a body.
  */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";

@@ -66,11 +66,10 @@ export async function withRestoredState<T>(
       });
     } catch (thrown) {
       if (attempt.isRestored) throw thrown;
-      trustedSearch.ruleOutOrRethrow(branches, thrown); // Rules out the bad checkpoint, or rethrows an unexpected error.
+      trustedSearch.ruleOutOrRethrow(branches, thrown);
     }
   }
   for (const each of search.damaged) restore.onDamaged?.(each);
-  // `nothingRestorableError` is the error that explains why no checkpoint could be restored.
   throw search.nothingRestorableError;
 }
 

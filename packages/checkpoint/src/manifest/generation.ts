@@ -56,7 +56,7 @@ export async function openGeneration(
   throw conflict(existing);
 }
 
-/** The newest recorded generation, or undefined if the cluster was never restored. */
+/** Also finds a record that survives only in the spare. Returns undefined if the cluster was never restored. */
 export async function readLatestGenerationRecord(
   objects: ObjectStore,
   cluster: string,
@@ -111,7 +111,8 @@ export async function highestRecordedGeneration(objects: ObjectStore, cluster: s
 }
 
 /**
- * Like `highestRecordedGeneration`, but also counts a record that survives only in the spare. That costs two more requests.
+ * Like `highestRecordedGeneration`, but also counts a record that survives only in the spare. That costs two more
+ * requests.
  */
 export async function recordedOrSpareGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   return Math.max(

@@ -9,7 +9,7 @@
  * - In an encrypted store, all objects are encrypted, and a chunk is named by an HMAC of its hash.
  *
  * A parameter called `key` is always an object's path. The secret key is inside the `Seal`, whose `protect` signs or
- * encrypts an object, and whose `openIfAuthentic` returns the content if it is authentic.
+ * encrypts an object.
  *
  * Sealing cannot stop anyone from deleting objects, or from making an older state appear to be the newest. Bucket
  * versioning and object lock protect against that.

@@ -76,8 +76,9 @@ export class Merges {
   }
 
   /**
-   * Checks the next `rowsMax` local rows, and removes those that the peer once had, but did not send. For example, if
-   * the peer's `versions` of a writer are 1-90, and it did not send a row from version 7, that row was deleted.
+   * Checks the next `rowsMax` local rows, and removes those up to the time `horizon` that the peer once had, but did
+   * not send. For example, if the peer's `versions` of a writer are 1-90, and it did not send a row from version 7,
+   * that row was deleted.
    */
   sweep(
     versions: ReadonlyMap<OriginId, Ranges>,
@@ -159,7 +160,7 @@ export class Merges {
   }
 
   /**
-   * Records versions as held although their changes never arrived. The origin's `link`, a running hash of all its
+   * Records versions as held although their changes never arrived. The origin's hash link, a running hash of all its
    * changes, then becomes unknown.
    */
   #recordAsHeld(origin: OriginId, versions: Ranges): void {

@@ -1,7 +1,6 @@
 /**
- * Finds out why rows of an app may be missing on this agent, for `Apps.quarantineReasons`. The quarantine keeps replicated
- * changes that could not be applied, each with a reason such as a violated CHECK. It has no index by app, so its
- * changes are decoded one by one.
+ * Finds out why rows of an app may be missing on this agent. The quarantine keeps replicated changes that could not be
+ * applied, each with a reason such as a violated CHECK. It has no index by app, so its changes are decoded one by one.
  */
 import { type Change, MalformedError } from "@patina/base";
 import { decodeBody } from "./body-codec.js";

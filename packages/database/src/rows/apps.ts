@@ -43,7 +43,6 @@ export class Apps {
     return machineTablesOf(this.#context.engine.schema);
   }
 
-  /** The column that names a row's app, if the table has one. */
   appColumn(table: string): string | undefined {
     return this.#context.engine.tables.get(table)?.appColumn;
   }
@@ -57,12 +56,11 @@ export class Apps {
     return definition.writable.has(fallbackColumn) ? fallbackColumn : undefined;
   }
 
-  /** The columns of a table's primary key. */
   keyColumns(table: string): readonly string[] {
     return this.#context.engine.tables.get(table)?.key ?? [];
   }
 
-  /** Returns the reasons why changes to this app's rows are in quarantine. Only the quarantine's start is searched. */
+  /** The quarantine holds replicated changes that could not be applied. Only its first changes are searched. */
   quarantineReasons(app: string): readonly string[] {
     return quarantineReasons(this.#context, app);
   }

@@ -2,7 +2,7 @@
 import type { RowWrite, SqlValue } from "@patina/base";
 import type { TableRows } from "../rows/rows.js";
 
-/** Returns the values by column name. It omits the columns that have left the schema, which cannot be written. */
+/** Omits the columns that have left the schema, which cannot be written. */
 export function writableValuesByColumn(
   { table }: TableRows,
   key: readonly SqlValue[],

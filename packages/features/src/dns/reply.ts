@@ -93,7 +93,7 @@ export function encodeReply(query: Query, reply: Reply): Buffer {
   return message;
 }
 
-/** Builds a header-only reply to a message that was not understood. It echoes the id, the opcode and the RD flag. */
+/** For a message that was not understood. The reply echoes the id, the opcode and the RD flag. */
 export function encodeHeaderOnlyReply(request: Buffer, code: Code): Buffer {
   const message = Buffer.alloc(HEADER_BYTES);
   message.writeUInt16BE(request.readUInt16BE(0), 0);

@@ -55,7 +55,8 @@ export class LiveThread {
   askWithin(withinMs: number, request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     // This is the number that `ask` is about to give the request.
     const number = this.#lastRequestNumber + 1;
-    // Node runs timers before it reads messages, so after a stall the reply may already have arrived.
+    // Node runs timers before it reads messages, so after a stall the reply may be waiting unread when the timer fires.
+    // `setImmediate` lets Node read that reply before the check.
     const check = (): void => {
       if (this.#pending.has(number)) this.fail(`it was silent for ${withinMs} ms`);
     };

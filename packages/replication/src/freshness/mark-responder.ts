@@ -14,7 +14,10 @@ import type { Lapses } from "./lapses.js";
 import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
 import type { Freshness } from "./verdict.js";
 
-/** No writer has changed since this revision, so no writer counts as recent until two rounds have passed. */
+/**
+ * A response also lists the writers whose transactions have arrived in the last two rounds. This initial revision keeps
+ * that list empty until two rounds have passed.
+ */
 const LATER_THAN_ANY_REVISION = Infinity;
 
 export class MarkResponder {
@@ -55,7 +58,7 @@ export class MarkResponder {
     // Say whether this replica is itself behind (stale), or even unable to catch up (stuck).
     const isStale = freshness.staleSinceMs !== undefined;
     const ownHealth = { isStale, isStuck: freshness.isStuck, lapses: this.#lapses.own };
-    // In a large cluster (`isLargeCluster`), the peer does not ask every member, so forward the others' lease expiries.
+    // In a large cluster, the peer does not ask every member, so forward the others' lease expiries.
     const forwarded = delivery.isLargeCluster ? this.#lapses.toForward(to, now.monotonicMs) : [];
     const effects = streams.send(to, "control", encodeFrame({ kind: "mark", stamp, ...ownHealth, marks, heads }));
     if (forwarded.length === 0) return effects;

@@ -68,7 +68,7 @@ export async function switchAgentsToGeneration(
   return agents.map((agent) => ({
     agent: agent.name,
     state: states.get(agent) === READY ? "begun anew" : "unreachable",
-    quarantine: quarantinedDataDirOf(agent, plan.generation),
+    quarantine: quarantinedDataDirOf(agent, plan.generation), // Where the agent's replaced data is kept.
   }));
 }
 

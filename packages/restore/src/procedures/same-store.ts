@@ -17,8 +17,8 @@ import type { RunningAgent } from "./running-agents.js";
 const ANSWER_WITHIN_MS = 30_000;
 
 /**
- * Throws `store-differs` or `store-foreign` if all running agents use a store other than the command's (`ourStore`). In
- * that case, nothing has been written to `ourStore`.
+ * Throws `store-differs` or `store-foreign` if agents report their stores, and none can be shown to be the command's
+ * (`ourStore`). One agent that uses `ourStore` is enough to pass. The command itself writes nothing here.
  */
 export async function assertAgentsUseStore(
   { cluster, claimant }: Pick<RestoreCluster, "cluster" | "claimant">,

@@ -42,6 +42,7 @@ export function createRegionLink(
     sizeOf: sizeOfRegionPart,
     agents: () => map().regions.get(region)?.apis ?? [],
     generation: () => map().regions.get(region)?.generation ?? 0,
+    // To hedge is to ask a second agent while the first is slow. `features` lists what is turned off.
     mayHedge: () => !switches().features.includes("hedge"),
   });
 }
@@ -54,7 +55,7 @@ function isRegionAtFault(region: string, options: RegionLinkOptions, allLinks: L
   const { clock, config, linkConfig, map } = options;
   const { regions, isStale: mayHaveMissedHeartbeats = false } = map();
   const { ageMs: heartbeatAgeMs } = gradeOf(regions.get(region), clock.now(), config);
-  // `unbrokenContactMs` is how long a link has had unbroken contact. It is 0 for the failed link, so only other links count.
+  // `unbrokenContactMs` is 0 for the failed link, so only other links count.
   const hasSteadyLink = [...allLinks.values()].some(({ link }) => link.unbrokenContactMs >= linkConfig.lostAfterMs);
   return hasSteadyLink && !mayHaveMissedHeartbeats && heartbeatAgeMs >= linkConfig.lostAfterMs;
 }

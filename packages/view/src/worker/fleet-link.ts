@@ -46,8 +46,8 @@ export function createFleetLink(
       return channel;
     },
     sizeOf: ({ regions }) => regions.reduce((sum, { instances }) => sum + instances.length, 0),
-    // The worker may switch to a newly started router that has never seen an unreachable region's machines. `withLastKnownRegions`
-    // then copies those machines from the previous state.
+    // The worker may switch to a newly started router that has never seen an unreachable region's machines. Those
+    // machines are then copied from the previous state.
     merge: (next, before) => withLastKnownRegions(next, before, options.keepMs),
     onRegions,
   });

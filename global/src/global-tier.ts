@@ -5,6 +5,8 @@
  * 1. `iad` publishes a row for `web` to the index, a table that the routers replicate among themselves.
  * 2. Each router copies that row into its in-memory index, or quarantines the row if it is invalid.
  * 3. When a client looks up `web`, the router finds `iad` in memory, and fetches the app's instances from there.
+ *
+ * An operator can turn off a feature or some index rows with an emergency "switch".
  */
 import type { Daemon } from "@patina/daemon";
 import { Watches } from "@patina/view-io";
@@ -63,17 +65,17 @@ export class GlobalTier {
     const lookups = this.#startLookups(components, config);
 
     // Load the index now, and again whenever an operator changes a switch. A load runs in the background, in steps, so
-    // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `IndexLoader` makes
-    // the process exit if a load fails.
-    const { memoryIndex, files, reloads } = index;
-    reloads.reload().catch(() => undefined);
-    files.onSwitched(() => reloads.reload());
+    // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `IndexLoader`
+    // makes the process exit if a load fails.
+    const { memoryIndex, files, reloads: indexLoader } = index;
+    indexLoader.reload().catch(() => undefined);
+    files.onSwitched(() => indexLoader.reload());
 
     const { context, serveOptions } = buildApi(components, lookups);
     await daemon.serve(context, Object.values(features), serveOptions);
     // The stack closes in reverse order: first a running load, then the daemon, and then the components that it uses.
     this.#closing.add(() => daemon.stop());
-    this.#closing.add(() => reloads.close());
+    this.#closing.add(() => indexLoader.close());
     const stopRecordingName = recordOwnName(daemon);
     this.#closing.add(stopRecordingName);
     // Regions that ran before the fleet had routers do not know the routers' addresses yet.
@@ -81,7 +83,7 @@ export class GlobalTier {
   }
 
   #openIndex(daemon: Daemon, config: GlobalConfig): IndexComponents {
-    // The files store the quarantined rows, and the switches with which an operator turns off features or index rows.
+    // The files store the quarantined rows and the switches.
     const files = new RouterStateFiles(config.node_dir, daemon.log);
     this.#closing.add(async () => files.close());
     // `memoryIndex` passes each invalid row to `repairRequests`, which asks the row's region to correct the row. In
@@ -94,9 +96,9 @@ export class GlobalTier {
       apps: () => memoryIndex.fib.size,
       quarantined: () => memoryIndex.quarantine.size,
     });
-    const reloads = new IndexLoader(memoryIndex);
-    this.#reloads = reloads;
-    return { memoryIndex, files, reloads, repairRequests, metrics };
+    const indexLoader = new IndexLoader(memoryIndex);
+    this.#reloads = indexLoader;
+    return { memoryIndex, files, reloads: indexLoader, repairRequests, metrics };
   }
 
   /** Starts `routerDriver`, which fetches and caches apps' instances, and `watches`, which streams them to clients. */
@@ -182,9 +184,9 @@ function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Compon
 }
 
 /** Returns the in-memory index, together with flags that say whether it is complete and up to date. */
-function indexForLookup({ daemon, memoryIndex, reloads, publisherAuth }: Components): RouterMap {
+function indexForLookup({ daemon, memoryIndex, reloads: indexLoader, publisherAuth }: Components): RouterMap {
   const { fib, regions } = memoryIndex; // `fib` maps each app to its regions. `regions` has the last heartbeats.
   // The index may lack changes if another router's writes are overdue, or if this router's database rejects writes.
   const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
-  return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: publisherAuth.regions, isStale };
+  return { fib, regions, complete: daemon.hasSynced && indexLoader.isLoaded, expected: publisherAuth.regions, isStale };
 }

@@ -4,7 +4,7 @@
  *
  * - `rows` are invalid rows, each with its last valid value (`lastGood`). If the row for `web` in `iad` is damaged, the
  *   router keeps answering from that value, which the database no longer has.
- * - `suspects` identify the rows that the router was loading when it crashed, so that they cannot cause a crash loop.
+ * - `suspects` identify the rows that the router was applying when it crashed, so that they cannot cause a crash loop.
  */
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
@@ -113,7 +113,7 @@ export class SavedQuarantine {
     return quarantine;
   }
 
-  /** Reads the file's valid entries. Invalid entries are dropped, which loses the last valid state of their rows. */
+  /** Reads the file's valid entries. Invalid entries are dropped, which loses the last valid value of their rows. */
   #readValidEntries(): { readonly rows: readonly QuarantinedRow[]; readonly suspects: readonly string[] } {
     const nothing = { rows: [], suspects: [] };
     let saved: QuarantineFile;

@@ -71,6 +71,7 @@ export class ShutOutWatch {
     const tick = this.#ticks++;
     const askEveryTicks = this.#options.isAlone() ? ASK_EVERY_TICKS.alone : ASK_EVERY_TICKS.amongMembers;
     const isDue = tick % askEveryTicks === 0;
+    // A host that is already shut out asks at every tick, so that the fault clears soon after a repair.
     if (isDue || this.#fault !== undefined) this.#fault = await this.#readWhyShutOut();
     if (this.#fault === undefined) await this.#writeRevocationNotices();
   }

@@ -1,7 +1,9 @@
 /**
- * Defines the reasons why a machine gets no traffic although its row says that it is started, such as a drained worker.
- * A region sends these facts with an app's rows, in the field `out` (for "out of service"), together with the output of
- * failed health checks. `outOfServiceReason` finds the reason that applies to one machine.
+ * Defines the reasons why a machine is out of service although its row says that it is started, such as a drained
+ * worker. Most reasons keep all traffic away. With some, the machine is still used if there is no better one.
+ *
+ * A region sends these facts with an app's rows, in the field `out`. It adds the failed health checks that registrars
+ * (the processes that register machines) have reported.
  */
 import { hasFailingTag, type MachineRow } from "./labels.js";
 
@@ -79,8 +81,7 @@ export interface MachineOnWorker {
 }
 
 /**
- * Returns the first reason that applies, or undefined if nothing is wrong with the machine's worker, registrar or
- * region.
+ * Returns the first reason that applies to the machine, if any. It does not check for `region-lost` or `unconfirmed`.
  */
 export function outOfServiceReason(
   { id, worker, isWorkerDown }: MachineOnWorker,
@@ -116,7 +117,7 @@ export function canFailOpen(reason: Reason | undefined): boolean {
 
 /**
  * The output of the failed check for which a registrar has stopped this machine. A region reports only a limited number
- * of outputs, but every such row has the failing tag.
+ * of outputs. The remaining machines are recognised by a tag in their rows, and get a generic text.
  */
 export function failedCheckOutput(id: string, out: OutOfService | undefined, row: MachineRow): string | undefined {
   if (out?.checks !== undefined && Object.hasOwn(out.checks, id)) return out.checks[id];

@@ -3,7 +3,8 @@
  * avoid overloading fra, the traffic must be spread over further regions, which requires knowing how much there is.
  *
  * This file estimates that demand as the number of machines that would serve the client if nothing had failed. Here it
- * is 100: the size of the largest region that is at least as near as the one now serving.
+ * is 100, the size of iad. In general, it is the size of the largest region that meets two conditions: it is at least
+ * as near as the region now serving, and it passes traffic on (`isLost` or `maySpill`). Without such a region, it is 0.
  */
 
 export interface SizedRegion {

@@ -5,7 +5,7 @@
  *   empty field       NULL if the column allows it; else empty text in a text column, and the default in any other
  *   "" (quoted)       empty text in a text column; elsewhere the same as an empty field
  *   BLOB column       hexadecimal digits, optionally after \x or 0x
- *   untyped column    a number if that number prints as exactly the same text, and otherwise text
+ *   untyped column    a number if the field is unquoted and that number prints as exactly the same text; else text
  */
 import { AppError, plainNumber, quoted, valueToJson } from "@patina/base";
 import { convertToColumnType } from "@patina/database";

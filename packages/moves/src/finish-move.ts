@@ -27,7 +27,7 @@ import type { Survey } from "./survey.js";
  */
 export function finishMove(survey: Survey, arrival: PlaceWithNote): SettlementPlan | undefined {
   const otherRegions = survey.places.filter((place) => place !== arrival);
-  // iad has the old row until step 1. `hasRowOfSameMachine` ignores the row of another machine that merely has the same id.
+  // iad has the old row until step 1. The row of another machine that merely has the same id does not count.
   const regionWithOldRow = otherRegions.find((place) => hasRowOfSameMachine(place, arrival));
 
   // Conflict: someone has deleted fra's row during the move. Step 1 could now delete the machine's only remaining row.

@@ -34,7 +34,8 @@ export function rememberEntryAgent(fleet: Fleet): void {
 
 /**
  * Returns a client for the first agent that responds, which fails over to the following agents. If none responds,
- * throws `region-unreachable` with each agent's error. `what` names the cluster in that message.
+ * throws an error that lists each agent's failure, and names the cluster as `what`. Two cases have their own errors: a
+ * fleet without routers, and a cluster to which the tunnel or local socket does not lead.
  */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
   if (agents.length === 0 && what === GLOBAL_CLUSTER) throw noRouters();

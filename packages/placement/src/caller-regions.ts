@@ -10,24 +10,24 @@ import { type RankedRegion, rankRegions } from "./ranked-regions.js";
 
 /**
  * Returns the regions in order of preference, each with its machines and its share of the traffic. `placement` says
- * which regions run the app, and `candidates` has their machines, with health already evaluated. `question` holds the
+ * which regions run the app, and `candidates` has their machines, with health already evaluated. `selection` holds the
  * caller's options, and `viewpoint` holds the responding agent's region and settings.
  */
 export function listRegions(
   placement: KnownApp["placement"],
   candidates: Candidates,
-  question: EndpointSelection,
+  selection: EndpointSelection,
   viewpoint: Viewpoint,
 ): ListedRegion[] {
-  const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
-  const ranked = rankRegions(placement, question, viewpoint, machinesOf);
+  const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], selection);
+  const ranked = rankRegions(placement, selection, viewpoint, machinesOf);
   // Just after a machine has moved from iad to syd, iad can report the machine as running in syd, although the
   // placement does not include syd yet. syd then has a candidate, but is not in `ranked`.
   const moveDestinations = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => regionWithoutOwnReport(region, machinesOf(region)));
   const regions = withUnusedLostRegionsLast([...ranked, ...moveDestinations], candidates);
-  return divideTraffic(regions, question, viewpoint.rules);
+  return divideTraffic(regions, selection, viewpoint.rules);
 }
 
 /** Describes a region whose machines are known only from another region's report of a move. */
@@ -42,9 +42,9 @@ function regionWithoutOwnReport(region: string, machines: readonly Candidate[]):
 }
 
 /**
- * Moves the regions whose machines are marked as lost to the end. This matters if all regions are lost. The region with
- * the most recent contact then stays in use, and its machines are not marked. That region must come first, even if
- * another lost region is nearer.
+ * Corrects the ranking for the case that all regions are lost. Suppose that the routers lose the nearby iad, and later
+ * fra. fra had the most recent contact, so it stays in use, and only iad's machines are marked as lost. Sorting by that
+ * mark puts fra first, although iad is nearer.
  */
 function withUnusedLostRegionsLast(regions: RankedRegion[], candidates: Candidates): RankedRegion[] {
   const isMarkedLost = ({ region }: RankedRegion): boolean => candidates.get(region)?.some(isOfLostRegion) ?? false;

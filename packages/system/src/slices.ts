@@ -1,6 +1,6 @@
 /**
  * Lets long-running work share the main thread with requests. The work runs in slices of about a millisecond, and after
- * each slice it yields until the thread has handled all pending input.
+ * each slice it yields until the thread has handled all pending input, or for at most as long as the slice took.
  *
  * Yielding for a single turn of the event loop is not enough, because Node reads only 32 datagrams per socket in each
  * turn. With steps of 30 ms and one turn between them, a UDP service such as DNS could handle only 1,000 queries a
@@ -32,7 +32,7 @@ export function yieldUntilIdle(workedMs: number, resume: () => void, nowMs = mon
   setImmediate(check, -Infinity);
 }
 
-/** Makes a loop yield between its steps: `for (const slices = new Slices(); …; await slices.next())`. */
+/** Makes a loop yield between its steps: `for (const slices = new Slices(); …; await slices.yieldToRequests())`. */
 export class Slices {
   readonly #nowMs: () => number;
   #beganMs: number;

@@ -19,7 +19,7 @@ export function adoptableAmong(database: Database, worker: string, rows: readonl
   return rows.filter((row) => {
     // C's rows are its own already.
     if (isFrom(row, presentHost)) return false;
-    // B's rows always qualify, as it may have been removed automatically while being re-imaged.
+    // B's rows qualify even if B was removed automatically, because C may be the same server after a long re-imaging.
     if (isFrom(row, previousHost)) return true;
     // A's rows qualify unless they are about to be deleted.
     return !awaitsAutoDeletion(database, worker, row);

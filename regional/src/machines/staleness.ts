@@ -1,7 +1,7 @@
 /**
  * Computes upper bounds on how far out of date this agent's replica is. Responses report the result as their age, so
- * that clients can decide whether to trust them. `catchUpLagMs` covers an agent that has not caught up with its peers, and
- * `staleMsOf` covers a running agent that has stopped receiving changes.
+ * that clients can decide whether to trust them. `catchUpLagMs` covers an agent that has not caught up with its
+ * peers, and `staleMsOf` covers a running agent that has stopped receiving changes.
  */
 import { hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";

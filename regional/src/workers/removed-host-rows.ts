@@ -19,9 +19,10 @@ export async function deleteHostRows(daemon: HostAgent, workers: Workers, host: 
   const adminRecords = database.orders.of(worker);
   const isThisHost = (node: string): boolean => nodes.includes(node);
   const hadRowsDeleted = (node: string): boolean => absenceOf(adminRecords, node)?.droppedIn !== undefined;
+  // Another host is gone if an operator has removed it, or if its automatic removal has already deleted its rows.
   const isGone = (node: string): boolean =>
     isThisHost(node) || removedNodes(adminRecords).includes(node) || hadRowsDeleted(node);
-  // If another worker wrote a row for `iad-2`, and two hosts have had that name, it may be meant for either. It is
+  // If iad-1 wrote a row for the worker iad-2, and two hosts have had that name, the row may be meant for either. It is
   // deleted only when both are gone.
   const rows = rowsOfName.filter(
     ({ claimants: possibleOwners }) => possibleOwners.some(isThisHost) && possibleOwners.every(isGone),

@@ -1,7 +1,8 @@
 /**
  * Gives all destructive commands the same safeguards. These are the commands that delete rows, revoke credentials or
  * cut off hosts. Each one first prints its plan to standard error, and stops there with `--dry-run`. On a terminal, it
- * then counts down so that the operator can cancel, unless `--yes` is given.
+ * then counts down so that the operator can cancel, unless `--yes` is given. A command with `needsYes` is stricter:
+ * without `--yes`, it stops after the plan.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
@@ -71,8 +72,8 @@ export async function confirmUnlessDryRun(
 }
 
 /**
- * Like `confirmUnlessDryRun`, for commands whose dry run has no result other than the plan. With `-o json`, a dry run prints
- * the plan as JSON.
+ * Like `confirmUnlessDryRun`, for commands whose dry run has no result other than the plan. With `-o json`, a dry run
+ * prints the plan as JSON.
  */
 export async function confirmOrReportDryRun(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
   if (await confirmUnlessDryRun(flags, plan)) return true;

@@ -16,6 +16,7 @@ export async function carryOverRows(
   const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
   revokeTokensIn(newDatabasePath, revocations, writer);
 
-  // A region can automatically remove a host that stays unreachable. The backup then lacks this host's rows.
+  // A region can automatically remove a host that stays unreachable. If that happened to this host, the backup lacks
+  // its rows. Save copies of them, so that the agent can write them again.
   keepOwnRows(oldDir, newDatabasePath, say);
 }

@@ -1,7 +1,7 @@
 /**
- * Recognises checkpoints that a wrong clock has dated in the future. Such a checkpoint does not count as the newest
- * until its date has come. Otherwise, one checkpoint dated next year would keep all others from being taken, restored
- * or tested for a year.
+ * Recognises checkpoints that a wrong clock has dated in the future. Until its date has come, such a checkpoint counts
+ * as the newest only if all others are future-dated too. Without this rule, one checkpoint dated next year would keep
+ * all others from being taken, restored or tested for a year.
  */
 import type { IdParts } from "./keys.js";
 

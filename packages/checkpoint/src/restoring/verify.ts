@@ -1,7 +1,7 @@
 /**
  * Checks that all objects which are needed to restore a checkpoint are present and intact, including those of the
- * checkpoints that it builds on. A quick check compares the objects' sizes, and a full check reads and hashes them. The
- * agents' regular checks and `patina checkpoint verify` both use this file.
+ * checkpoints that it builds on. A full check reads and hashes every object. A quick check reads only small or suspect
+ * objects, and compares the others' sizes. The agents' regular checks and `patina checkpoint verify` use this file.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { readChain } from "../manifest/read-chain.js";
@@ -36,7 +36,7 @@ export interface VerifyReport {
   readonly objects: number;
   /** The damaged or missing objects, sorted by key. The list is empty if the checkpoint can be restored. */
   readonly findings: readonly Finding[];
-  /** Damaged or missing objects that have an intact copy, which a restore uses. Only known if all data is read. */
+  /** Damaged or missing objects that have an intact copy, which a restore uses. A quick check may miss some. */
   readonly spared: readonly Finding[];
 }
 

@@ -1,7 +1,7 @@
 /**
  * Merges one row of a replicated change into the local database:
  *
- * 1. Decode the incoming row, and read the local row or tombstone with the same key.
+ * 1. Decode the incoming row, and read the local row or tombstone (record of a deletion) with the same key.
  * 2. Let `resolve` compare the two states. The state with the greater timestamp (`stamp`) wins.
  * 3. Record any conflict about which worker owns the row, as when two workers have both claimed it.
  * 4. Write the incoming state if it has won.

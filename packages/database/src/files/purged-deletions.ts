@@ -30,7 +30,7 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
   // The time of each deletion was purged with its tombstone, so the latest possible time is reported.
   const at = new Date(hlcToMs(horizon)).toISOString();
   db.prepare("ATTACH ? AS restored").run(restored);
-  const findUnknownRow = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
+  const findAsideRow = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
 
   for (const table of tables.values()) {
     if (!isComparable(db, table)) continue;
@@ -44,8 +44,9 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
       const wasAppliedHere = holds(origins.holding(origin), version) && !quarantine.versions(origin).has(version);
       if (!wasAppliedHere) continue;
       // Nothing was purged if the tombstone is still there, or if the row was set aside for not fitting the schema.
-      if (readTombstone(db, name, keyBytes) !== undefined || findUnknownRow.get(name, keyBytes) !== undefined) continue;
+      if (readTombstone(db, name, keyBytes) !== undefined || findAsideRow.get(name, keyBytes) !== undefined) continue;
       const values = Object.fromEntries(table.key.map((column, i) => [column, valueToJson(key[i] ?? null)]));
+      // `forgotten` marks a deletion whose tombstone was purged, so that `at` is only an upper bound.
       yield { table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true };
     }
   }

@@ -24,7 +24,7 @@ export interface RecorderOptions {
   readonly addressColumn: string;
 }
 
-/** Runs a read against the journal. Throws `not-ready` while the journal may be missing changes. */
+/** Runs a read against the journal. Throws `not-ready` while it is closed, or may lack changes that are not queued. */
 export type AskJournal = <T>(question: (journal: HistoryJournal) => T | Promise<T>) => Promise<T>;
 
 /** How long rows stay queued before a step copies them. A state that lasts less than this may be missed. */
@@ -116,7 +116,7 @@ export class Recorder {
     }
   };
 
-  /** The number of queued rows, or 0 if one flush could copy them all. */
+  /** The number of queued rows. A queue that one flush could copy does not count as a backlog, and gives 0. */
   get backlog(): number {
     return this.#copier.queuedCount > ROWS_AT_ONCE ? this.#copier.queuedCount : 0;
   }
@@ -139,12 +139,12 @@ export class Recorder {
     // Reopening the journal or an overflow of the queue leads to a scan, which will find these changes anyway.
     if (this.#journal === undefined || this.#copier.hasOverflowed) return;
     this.#copier.enqueue(this.#journal, rows);
-    this.#timer.runAfterIfIdle(GATHER_MS); // This reschedules the next step only if the recorder is idle.
+    this.#timer.runAfterIfIdle(GATHER_MS);
   }
 
   /**
    * Copies a batch of rows, saves if a save is due, and schedules the next step. A flush copies a larger batch, and
-   * always saves.
+   * saves even if no save is due. During a checkpoint of the write-ahead log, either kind only schedules the next step.
    */
   #step(kind: "routine" | "flush"): void {
     if (this.#walCheckpoint !== undefined) return this.#timer.runAfter(GATHER_MS);

@@ -24,7 +24,7 @@ import { Gathering } from "./gathering.js";
 interface SharedParts extends CommitParts {
   readonly config: AgentConfig;
   readonly inbox: Inbox;
-  /** Compares this replica with peers. Its `requestVersions` method requests missing versions. */
+  /** Compares this replica with peers, and requests missing versions. */
   readonly reconciliation: Reconciliation;
   /** Delays changes whose timestamps are in the future. */
   readonly early: EarlyChanges;
@@ -121,8 +121,8 @@ export class RemoteChanges {
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
 
-    // 3. Schedule a retry of the future-dated changes. `blockUntilDue` needs the complete list of them, so skip this step if
-    // the scope `fresh` has left out some writers.
+    // 3. Schedule a retry of the future-dated changes. `blockUntilDue` needs the complete list of them, so skip this
+    // step if the scope `fresh` has left out some writers.
     return scope === "fresh" ? effects : [...effects, ...early.blockUntilDue(tooEarly, now)];
   }
 
@@ -133,7 +133,10 @@ export class RemoteChanges {
     return this.applyGathered(now);
   }
 
-  /** Applies the gathered changes now. Call it before handling any frame that compares versions or ends a response. */
+  /**
+   * Applies the gathered changes now, unless a backlog's timer is about to do so. Call it before handling any frame
+   * that compares versions or ends a response.
+   */
   applyGathered(now: Now): ReplicaEffect[] {
     return this.#gathering.hasChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
   }

@@ -1,5 +1,5 @@
 /**
- * Keeps one member's replica of the cluster's data in sync with the others. Each database numbers its transactions as
+ * Keeps one member's replica of the cluster's data equal to the others. Each database numbers its transactions as
  * versions. A version reaches a peer in one of three ways:
  *
  * 1. `Spread` pushes each new version immediately.
@@ -8,6 +8,8 @@
  *
  * This class creates the components, passes each write, timer and network message (frame) to the right component, and
  * periodically syncs the database to disk. Its methods return effects, such as "send this frame to that node".
+ *
+ * Despite its name, the timer `sync` starts an anti-entropy round. Only some rounds also sync the disk.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { Inbox } from "@patina/gossip";
@@ -261,7 +263,7 @@ export class Replica {
     return this.#inbox.parkedBytes;
   }
 
-  /** Number of rounds since the start that found deletions which every member has. */
+  /** How often since the start the tombstone collector has found deletions that every member has. */
   get stableRounds(): number {
     return this.#tombstoneGc.rounds;
   }
@@ -276,7 +278,6 @@ export class Replica {
     return this.#diskCheck.defersWrites;
   }
 
-  /** Whether an anti-entropy round at this time would sync the database to disk. */
   wouldSyncDiskAt({ monotonicMs }: Now): boolean {
     return !this.#database.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
   }

@@ -50,7 +50,6 @@ export class Reports {
     return frameTo(to, { kind: "sum", holdingsHash, digest, isReply, isDurable: this.#isAllOnDisk });
   }
 
-  /** Lists the current versions. */
   sendCurrentVersions(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     return frameTo(to, this.#lists.shortIfPossible({ isReply, isDurable: this.#isAllOnDisk }));
   }
@@ -78,6 +77,7 @@ export class Reports {
     return this.#parts.database.isDurable && this.#parts.database.isComplete;
   }
 
+  /** Call it regularly, so that writers that have gone idle leave the short list. */
   onRound(now: Now): void {
     this.#lists.onRound(now);
   }

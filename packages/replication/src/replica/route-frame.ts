@@ -40,8 +40,8 @@ export interface FrameHandlers {
 
 export function routeFrame(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
   const { remoteChanges, diskCheck, planner } = handlers;
-  // A busy member gathers pushed changes into a batch. Any other frame needs a current database, so apply the batch
-  // first.
+  // A busy member gathers received changes into a batch, which may keep waiting while peers only push new data. Any
+  // other frame needs a current database, so apply the batch first.
   const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
   const effects = [...(isPush ? [] : remoteChanges.applyGathered(now)), ...dispatch(handlers, from, frame, now)];
   // Handling the frame may have revealed a fork: the peer has different content under the same version numbers.

@@ -95,7 +95,7 @@ export class Spread {
     return [event({ kind: "over-budget", isOver })];
   }
 
-  /** Schedules the announcement of new heads after other members' changes were applied. */
+  /** Call it after applying other members' changes. Only a large cluster announces the resulting heads. */
   announceApplied(changes: readonly Change[]): ReplicaEffect[] {
     if (!this.announcesHeads) return [];
     return [...new Set(changes.map(({ origin }) => origin))].flatMap((origin) => this.#scheduleAnnouncement(origin));
@@ -124,7 +124,7 @@ export class Spread {
     return effects;
   }
 
-  /** Announces heads again, if some are due. */
+  /** Announces the queued heads, if there are any, and then sets the timer again. */
   onHeadsDue(): ReplicaEffect[] {
     const holdings = this.#database.held;
     const heads = this.#heads.takeHeadsToAnnounce((origin) => holdings.get(origin)?.head ?? 0);

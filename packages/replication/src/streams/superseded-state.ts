@@ -39,7 +39,8 @@ export class SupersededState {
   }
 
   /**
-   * Whether any member has reported a later process. If so, a lack of responses does not mean that this agent is alone.
+   * True in both the contested and the superseded state. Members may then be rejecting this agent's streams, so a lack
+   * of responses does not mean that it is alone.
    */
   get isContested(): boolean {
     return this.#firstToldMs !== undefined;
@@ -55,7 +56,6 @@ export class SupersededState {
     return this.#supersedeIfDelayIsOver(other, this.#firstToldMs, now);
   }
 
-  /** Handles a member's report of a later process. */
   onLaterProcessReported(later: ProcessStart, isStillRunning: boolean, now: Now): AgentEvent[] {
     if (!this.isCredible(later, now)) return [];
     // The `outlived` event makes the daemon restart this process with a boot number above `boot`.

@@ -1,7 +1,7 @@
 /**
  * One agent may push app updates to thousands of subscribing agents. This scheduler serves them in turns, within short
- * time slices, so that none blocks the others or the event loop. Changes have priority over initial loads, so that many
- * subscribers reconnecting at once do not delay updates.
+ * time slices, so that none blocks the others or the event loop. Changes get most of the turns, so that the initial
+ * loads of many reconnecting subscribers hardly delay updates.
  */
 import type { Clock } from "../clock.js";
 
@@ -14,7 +14,7 @@ export interface TurnTaker {
 }
 
 const SLICE_MS = 5;
-/** One in this many turns goes to initial loads, so that a stream of changes cannot starve them. */
+/** One in this many turns is reserved for bulk work, so that a stream of urgent work cannot starve it. */
 const LOADING_EVERY_TURNS = 8;
 
 export class Turns {
@@ -50,8 +50,8 @@ export class Turns {
   }
 
   #takeOne(): boolean {
-    const isLoadingDue = ++this.#turnCount % LOADING_EVERY_TURNS === 0 && this.#bulk.size > 0;
-    const queue = this.#urgent.size > 0 && !isLoadingDue ? this.#urgent : this.#bulk;
+    const isBulkDue = ++this.#turnCount % LOADING_EVERY_TURNS === 0 && this.#bulk.size > 0;
+    const queue = this.#urgent.size > 0 && !isBulkDue ? this.#urgent : this.#bulk;
     const [taker] = queue;
     if (taker === undefined) return false;
     queue.delete(taker);

@@ -2,7 +2,7 @@
  * Lets a worker (a host) see its own writes while it is cut off from the rest of its region. Such a worker reads each
  * app's state (`RegionPart`) through a router. Suppose that the worker stops a machine. The write cannot reach the
  * region, so the `relayed` state still shows the machine as started. This file replaces the relayed row with the row
- * from the worker's `own` replica.
+ * from the worker's `own` replica, unless another worker has taken the machine over.
  */
 import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
 import type { RegionPart } from "../wire/messages.js";

@@ -3,7 +3,7 @@
  * SQLite, and use text as a number or a number as text, as in `sum(meta ->> 'cpus')`. This file makes them work.
  * PostgreSQL would reject them, so no valid PostgreSQL query changes its result.
  *
- * A `TypedSql` is a fragment of SQL with its type. These functions change that type to `any` (known only at run time),
+ * A `TypedSql` is a fragment of SQL with its type. The usual fix is the type `any` (known only at run time),
  * which passes the compiler's type checks. `loose: "number"` marks a number that was computed from text.
  */
 import { isNumber, isTime } from "../values/sql-types.js";

@@ -2,8 +2,8 @@
  * Parses one SQL operator and its right side, after `expressions.ts` has parsed the operand on its left. LIKE and
  * AT TIME ZONE become function calls, and negated operators such as NOT IN become a NOT around the plain operator.
  *
- * On the token cursor, `word` peeks, `takeIf` consumes the given tokens if they come next, and `readThenExpect(end, read)` calls
- * `read` and then requires the token `end`.
+ * On the token cursor, `takeIf` consumes a sequence of tokens if it comes next, and `takeOne` one of several
+ * alternatives. `readThenExpect("]", read)` calls `read` first, and then requires `]`.
  */
 import { unsupported } from "../refusals.js";
 import { call } from "./calls.js";

@@ -26,6 +26,7 @@ export class FairShares<Item> {
     return this.#entries.has(item);
   }
 
+  /** The items that are charged to the client. It may hold further items, for which other clients pay. */
   itemsOf(client: string): ReadonlySet<Item> {
     return this.#itemsByPayer.get(client) ?? new Set();
   }
@@ -63,7 +64,7 @@ export class FairShares<Item> {
   }
 
   /**
-   * Chooses the item to drop so that this client can add one: the oldest item of the client that has the most. Returns
+   * Chooses the item to evict so that this client can add one: the oldest item of the client that has the most. Returns
    * undefined if this client already has its fair share.
    *
    * If a client with fewer items also holds the chosen item, the item is charged to that client instead, and the search

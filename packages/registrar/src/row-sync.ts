@@ -75,12 +75,13 @@ export class RowSync {
     const currentProblems = (): string[] => [
       ...listing.problems,
       ...warnings,
-      ...health.duplicateIdWarnings(name), // These are warnings about checks with duplicate ids.
+      ...health.duplicateIdWarnings(name),
       ...this.#lastWriteProblems,
     ];
 
-    // 3. Correct the existing rows, take the lease, and then add the new rows. An earlier lease would cover wrong rows.
-    // With a later lease, a crash could leave a new row that has no lease to expire, and stays healthy forever.
+    // 3. Correct the existing rows, take the lease, and then add the new rows. If the lease came first, outdated rows
+    // would count as healthy again. If it came last, a crash could leave a new row that has no lease to expire, and
+    // stays healthy forever.
     const takeLease = async (): Promise<void> => lease.acquireAndRenewWith(leaseReportOf(failing, currentProblems()));
     this.#lastWriteProblems = await rows.write(wantedRows, say, takeLease);
 

@@ -47,8 +47,8 @@ export class View {
   }
 
   /**
-   * Returns a snapshot like `subscribeAndRead`, but is cheaper for clients that poll a large app. A large app's snapshot is
-   * "pinned" for a short time: further polls return the same snapshot, even if the app changes.
+   * Returns a snapshot like `subscribeAndRead`, but is cheaper for clients that poll a large app. A large app's
+   * snapshot is "pinned" for a short time: further polls return the same snapshot, even if the app changes.
    */
   poll(app: string, need: DetailLevel): AppSnapshot {
     if (!this.#isClientRequest) return this.subscribeAndRead(app, need);
@@ -75,7 +75,7 @@ export class View {
     });
   }
 
-  /** Takes a slot for a waiting request, and returns a function that releases it. Throws `too-many`. */
+  /** Returns a function that releases the slot. Throws `too-many`. */
   acquireWaitingSlot(): () => void {
     const { waitingMax } = this.#options.config;
     if (this.#waitingRequests >= waitingMax)

@@ -7,8 +7,8 @@
  * - The process that registered the machine (its registrar) reports a failed check, or has let its lease expire.
  * - The row comes from a former host with the same worker name.
  *
- * None of these reasons changes the row. Every response therefore calls `reasonsToAvoid`, and sends the result along with the
- * rows. Caches of responses listen to `onChanged`.
+ * None of these reasons changes the row. Every response therefore calls `reasonsToAvoid`, and sends the result along
+ * with the rows. Caches of responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
 import {
@@ -75,9 +75,7 @@ export class MachineAvailability {
     });
   }
 
-  /**
-   * Returns the reasons to avoid any of these machines. `columns` are the columns that hold a machine's worker name.
-   */
+  /** `columns` are the columns that hold a machine's worker name. */
   reasonsToAvoid(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
     // Find the machines' workers. `hosts` lists the workers that are down. `reasons` lists the excluded and unconfirmed
     // workers, which `reportOnWorkers` looks up through the methods below.

@@ -62,8 +62,8 @@ async function pruneCluster(
   cluster: string,
   { policy, force, isRealRun }: { policy: RetentionName; force: boolean; isRealRun: boolean },
 ): Promise<PruneReport> {
-  // A wrong store URL must not delete another fleet's backups. In a real run, `change` therefore makes `openFleetStore`
-  // compare the store's recorded owner with this fleet's identity (`claimant`).
+  // A wrong store URL must not delete another fleet's backups. A real run therefore passes `change`, which makes
+  // `openFleetStore` compare the store's recorded owner with this fleet's identity (`claimant`).
   const claimant = storeOwnershipEvidence(fleet, cluster);
   const change = isRealRun
     ? ({ work: "prune", claimant, running: await findRunningAgents(fleet, cluster) } as const)

@@ -25,8 +25,8 @@ interface Adoption {
 }
 
 /**
- * Returns the agent that sees the most live members. A schema sent to an isolated agent would not spread until the
- * network partition ends.
+ * Returns a responding agent, preferably the one that sees the most live members. A schema sent to an isolated agent
+ * would not spread until the network partition ends.
  */
 export async function bestConnected(agents: readonly FleetAgent[], name: string): Promise<PatinaClient> {
   const asking = agents.slice(0, COMPARED_MAX).map(async (agent) => {

@@ -39,7 +39,7 @@ function baseSettings(agent: PlacedAgent, { agents, fleet, routersDir }: Layout,
     access: "enforce",
     anonymous: "operate", // Only this host reaches the agents.
   };
-  if (agent.role === "regional") api["authorities"] = routersDir;
+  if (agent.role === "regional") api["authorities"] = routersDir; // Workers need the routers' CA to authenticate them.
   const checkpoint: Record<string, string> = { store: must(fleet.checkpoints, "a checkpoint store") };
   if (shape.checkpointSchedule !== undefined) checkpoint["schedule"] = shape.checkpointSchedule;
   if (fleet.checkpoint_key_file !== undefined) checkpoint["key_file"] = fleet.checkpoint_key_file;

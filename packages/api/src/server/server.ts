@@ -34,7 +34,7 @@ const FIRST_BYTE_MS = 60_000;
 export interface ExtraHandlers extends TierAccess {
   /** Handlers of WebSockets, by path. */
   readonly sockets?: ReadonlyMap<string, SocketHandler>;
-  /** Answers a request that resolves an app, or returns undefined to leave it to hono. */
+  /** Answers a request that resolves an app, or returns undefined to leave it to Hono. */
   readonly direct?: DirectRoute;
   readonly guard?: Guard | undefined;
   /** What callers without a credential may do here. */

@@ -64,7 +64,7 @@ export class BackupRepair {
     this.#damage = { reason, base: newestBase };
   }
 
-  /** Step 2: takes a new base if the newest base is damaged. Returns whether this member has taken a base. */
+  /** Step 2: takes a new base if the newest base is damaged. Returns whether this call has taken a base. */
   async replaceDamagedBase(announced: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
     const { takeBase, onFailed } = this.#options;
     const damage = this.#damageRecordedFor(announced.base);

@@ -72,7 +72,7 @@ async function textOfRecord(objects: ObjectStore, cluster: string, key: string):
   const newestValidText = validTextsOf(key, stored, copies).at(-1);
   if (newestValidText !== undefined) return newestValidText;
   if (bytesOrError instanceof AppError) throw bytesOrError;
-  return stored; // The caller reports the record as missing or damaged.
+  return stored; // The caller validates this, and reports a missing or damaged record.
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Writes and reads the cluster's event log, the replicated record of who did what, which `patina events` shows. An
- * event has one row for the start of an action, such as a drain, and one for its outcome. A failure to record an event
- * never keeps an operator from acting.
+ * event has one row for the start of an action, such as a drain, and one for its outcome. If an event cannot be
+ * written, the action still goes ahead. Only `report` throws in that case; the other methods log the failure.
  *
  * A client can mark several requests as one _operation_ by sending the same operation id with each. Such requests
  * share an event, so a drain that fails and is then retried appears once, with the outcome of the retry.
@@ -140,7 +140,7 @@ export class EventRecord implements EventsPort {
   /** Writes the event's start unless it is already stored, and its outcome if `end` is given. */
   async #write(start: EventStart, end?: ActionOutcome, mode: WriteMode = "keep-success"): Promise<void> {
     const storedEvent = readEvent(this.#read, start.key);
-    // `surplusEventDeletions` returns the deletions that make room in the log for a new event.
+    // The log has a size limit, so a new event may have to displace old ones.
     const rows: RowWrite[] =
       storedEvent === undefined ? [...surplusEventDeletions(this.#read), eventStartRow(start)] : [];
     const isStoredOutcomeFinal = mode === "keep-success" && storedEvent?.end?.outcome === "done";

@@ -1,5 +1,5 @@
 /**
- * Answers the read requests of the Consul-compatible API, either at once (`current`) or as a blocking query (`blockingQuery`). In a
+ * Answers the read requests of the Consul-compatible API, either at once (`current`) or as a blocking query. In a
  * blocking query, a client sends the index of its last response, and waits until the response changes or time runs out.
  *
  * Responses are computed from the catalog, the agent's in-memory list of machines, and are cached. A query for `web`
@@ -38,8 +38,8 @@ export class Answers {
   }
 
   /**
-   * Runs a blocking query. Returns at once if the client's index is older than the current one. Otherwise it waits for
-   * the next change, even if the client's index is higher, as it can be if it came from another router.
+   * Returns at once if the client's index is lower than the current one. Otherwise it waits for the next change or the
+   * timeout, even if the client's index is higher, as it can be if it came from another router.
    */
   async blockingQuery(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
     let answer = this.#current(question);
@@ -68,7 +68,7 @@ export class Answers {
     return service === undefined ? undefined : this.#catalog.appNamed(service);
   }
 
-  /** The next answers about this app show its current state, even if they are slow to compute. */
+  /** A response that is slow to compute is reused for a while after a change. This ends that reuse for one app. */
   expire(app: string): void {
     this.#cache.expire(app);
   }
@@ -79,7 +79,7 @@ export class Answers {
     return this.#cache.get(question, app);
   }
 
-  /** Waits until the catalog is newer than the cached response, and the response may be computed again. */
+  /** Waits until the catalog is newer than the cached response, and the response's period of reuse is over. */
   async #untilOutdated(
     { service }: Question,
     { app, version, reuseUntilMs }: CachedAnswer,

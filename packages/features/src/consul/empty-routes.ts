@@ -40,7 +40,7 @@ export function addEmptyRoutes(app: Hono, { answers, onKeyRead }: CatalogApi, wa
   app.on("GET", LISTS, async (c) => answer(c, "empty-list"));
   app.on("GET", ITEMS, async (c) => answer(c, "not-found"));
   app.get("/v1/kv/:key{.+}", async (c) => {
-    onKeyRead(c.req.param("key"));
+    onKeyRead(c.req.param("key")); // Warns the operator that a client relies on the key/value store.
     return answer(c, "not-found");
   });
   app.get("/v1/kv/", async (c) => {

@@ -41,8 +41,9 @@ export function parseSelector(selector: string): string[] {
 }
 
 /**
- * Returns the values at `path`, descending into every element of a list. Only maps such as `Meta` may lack a key. Any
- * other unknown field is an error, because a typo would otherwise match nothing and leave a proxy without servers.
+ * Returns the values at `path`, descending into every element of a list. A missing field gets its value from
+ * `LEFT_OUT`, and a missing key of a map such as `Meta` gives undefined. Any other unknown field is an error, because a
+ * typo would otherwise match nothing and leave a proxy without servers.
  */
 export function select(parent: unknown, path: readonly string[], parentField = TOP_LEVEL): unknown[] {
   const [name, ...rest] = path;

@@ -51,8 +51,8 @@ export function recordsBySeats(
 
 /**
  * Picks `count` of a region's machines, and returns each machine with its fraction of the region's traffic. Machines of
- * equal weight form a group, and the picked machines take the traffic of their whole group. A canary with a low weight
- * therefore keeps its share even in an app that is too large for one response.
+ * equal weight form a group. Provided that there are at most `count` groups, the picked machines take the traffic of
+ * their whole group. A canary with a low weight therefore keeps its share even in an app too large for one response.
  *
  * For example, picking 3 from 99 machines of weight 1 and a canary of weight 0.5 gives the canary 0.5 / 99.5 of the
  * traffic, and two other machines 49.5 / 99.5 each.

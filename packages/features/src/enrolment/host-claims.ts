@@ -64,6 +64,7 @@ export class HostClaims {
     const runningMembers = members
       .filter(isRunning)
       .map(({ nodeId, meta }) => ({ node: nodeId, name: nameByNode.get(nodeId), address: hostOf(meta.api) }));
+    // A reservation no longer counts if its host has become a member, and has since stopped.
     const startingHosts = [...this.#reservations.values()].filter(
       (host) => host.address !== applicantAddress && !departedNodes.has(host.node ?? ""),
     );
@@ -71,6 +72,7 @@ export class HostClaims {
   }
 }
 
+/** A suspected member counts as running, and so keeps its name, because most suspicions prove false. */
 function isRunning({ state }: { readonly state: string }): boolean {
   return isUpFor("presence", state);
 }

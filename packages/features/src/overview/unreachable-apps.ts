@@ -34,18 +34,18 @@ export class UnreachableApps {
 
   async #scanIndex(unreachable: readonly string[]): Promise<Map<string, RegionUnhealthyApps>> {
     const served = new Map(unreachable.map((region): [string, string[]] => [region, []]));
-    let walked = 0;
+    let scannedCount = 0;
     for await (const names of appNameBatches(this.#source.map)) {
       for (const app of names) {
         for (const route of this.#source.map.lookup(app))
           if (route.class === "serving") served.get(route.region)?.push(app);
       }
-      walked += names.length;
-      if (walked > WALKED_MAX || [...served.values()].every((apps) => apps.length > UNHEALTHY_APPS_MAX)) break;
+      scannedCount += names.length;
+      if (scannedCount > WALKED_MAX || [...served.values()].every((apps) => apps.length > UNHEALTHY_APPS_MAX)) break;
     }
     const listOf = (apps: string[]): RegionUnhealthyApps => ({
       byCause: { "region-lost": apps.slice(0, UNHEALTHY_APPS_MAX) },
-      isWhole: walked <= WALKED_MAX && apps.length <= UNHEALTHY_APPS_MAX,
+      isWhole: scannedCount <= WALKED_MAX && apps.length <= UNHEALTHY_APPS_MAX,
     });
     return new Map([...served].map(([region, apps]) => [region, listOf(apps)]));
   }

@@ -39,7 +39,10 @@ export interface AssignmentContext {
 
 interface RequestedList {
   readonly name: string;
-  /** The apps that the name may mean. `db.service.consul` is an app of that name, or Consul's name for the app `db`. */
+  /**
+   * Each "reading" is one app that the name may mean. For example, `db.service.consul` is either an app of that name,
+   * or Consul's name for the app `db`.
+   */
   readonly readings: NameInterpretations;
   readonly clientRegion: string | undefined;
 }

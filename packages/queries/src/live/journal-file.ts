@@ -2,7 +2,8 @@
  * Opens and closes the SQLite file of the journal, from which clients of live queries (SQL subscriptions) resume after
  * a restart. The file is written without syncs, which loses nothing if only the process dies. After a crash of the
  * host, or in a copy of the file, the last changes may be missing, and their ids would be reused for other changes. The
- * file therefore records its inode and the host's boot id, and is discarded if they do not match.
+ * file therefore records its inode and the host's boot id, and is discarded if they do not match. After a clean close,
+ * any boot id is accepted.
  */
 import { closeSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { messageOf } from "@patina/base";

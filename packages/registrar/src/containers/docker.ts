@@ -63,7 +63,7 @@ export class Docker implements Source {
     this.#settings = settings;
   }
 
-  /** Inspects only containers that are new, that an event has named, or whose entry in the list has changed. */
+  /** Inspects a container only if it is new, its list entry has changed, or its `inspectedSummary` was cleared. */
   async list(): Promise<Listing> {
     // Collect the ids before the request, so that an entry which an event adds meanwhile is not deleted below.
     const cachedIds = [...this.#cache.keys()];
@@ -99,7 +99,7 @@ export class Docker implements Source {
     } catch (thrown) {
       cached.inspectedSummary = undefined;
       cached.failure = messageOf(thrown).replace(entry.Id, "ID");
-      // Keep the last description, but believe the list if it says that the container is no longer running.
+      // Keep the last inspection's result, but believe the list if it says that the container is no longer running.
       if (cached.container !== undefined && entry.State !== undefined && entry.State !== "running")
         cached.container = { ...cached.container, State: { Status: entry.State } };
     }

@@ -32,7 +32,7 @@ export class LagEvaluator {
   lastSnapshotPieceMs = -Infinity;
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
-  /** Members that this agent has no stream to, and that peers have reported as late. */
+  /** Members that this agent is not connected to, and that peers have reported as late. */
   readonly #reportedLate = new ReportedLateMembers();
 
   constructor(agent: MeasuringAgent, members: MeasuredMembers) {
@@ -52,6 +52,7 @@ export class LagEvaluator {
     // `otherMembers` includes those that are down. `directPeers` are up, and connected to this agent.
     const { watermarks, askable: directPeers, counted: otherMembers } = this.#members;
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
+    // The `+ 1` counts this agent itself.
     const verdict = verdictOf(late, { members: otherMembers.length + 1, weight: this.#membersPerLatePeer() });
     // Add what the peers report about their own replicas. A "stuck" replica is unable to catch up.
     const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
@@ -59,7 +60,7 @@ export class LagEvaluator {
     return this.publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
   }
 
-  /** Returns how many members each late peer stands for. If 20 of 100 members are asked, that is 5 times the margin. */
+  /** In a small cluster, each late peer stands only for itself. In a sample of 20 out of 100, it stands for 5 × 2. */
   #membersPerLatePeer(): number {
     const { peers, delivery } = this.#agent;
     const isLargeCluster = delivery.isLargeCluster;

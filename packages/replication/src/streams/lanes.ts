@@ -51,7 +51,7 @@ export class Lanes {
     return this.#isLagging;
   }
 
-  /** Whether the lane is empty, so that the next frame leaves at once. */
+  /** Whether the lane is empty. A new frame may still have to wait for other lanes, or for the transport. */
   isIdle(lane: Lane): boolean {
     return this.#queue(lane).bytes === 0;
   }
@@ -78,7 +78,7 @@ export class Lanes {
     return true;
   }
 
-  /** The transport has sent this many bytes. Returns true if a lagging peer has caught up. */
+  /** The transport has sent this many bytes. Returns true if this ends the lagging, so changes are accepted again. */
   onFlushed(bytes: number): boolean {
     this.#unflushedBytes = Math.max(0, this.#unflushedBytes - bytes);
     const hasChanges = !this.isIdle("urgent") || !this.isIdle("own") || !this.isIdle("relayed");

@@ -58,11 +58,11 @@ export class SendWindow {
     const [, sentMs] = oldest;
     const tookMs = this.#acknowledgedMs - sentMs;
     const chars = mark - this.#acknowledgedChars;
-    const wasFull = this.room < this.#size / 2;
+    const wasOverHalfFull = this.room < this.#size / 2;
     this.#acknowledgedChars = mark;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     // The window shrinks if data is queuing up. Otherwise it grows, provided that more than half of it was in use.
     if (tookMs > this.#quickestMs + QUEUE_MS) this.#size = Math.max(WINDOW_MIN, this.#size - chars / 2);
-    else if (wasFull) this.#size = Math.min(WINDOW_MAX, this.#size + chars);
+    else if (wasOverHalfFull) this.#size = Math.min(WINDOW_MAX, this.#size + chars);
   }
 }

@@ -82,7 +82,7 @@ export class Checkpoints implements CheckpointsPort {
     return Math.ceil(this.#configured().status.measure().behindSeconds * 1000);
   }
 
-  /** Counts, for each table, the rows that have changed since this checkpoint. */
+  /** `id` names a checkpoint. Returns a count for each table. */
   async countRowsChangedSince(id: string): Promise<Readonly<Record<string, number>>> {
     const { objects, cluster, deltas } = this.#configured();
     return deltas.countBeyond((await readManifest(objects, cluster, id)).holdings);

@@ -108,8 +108,8 @@ export function noAgent(): PatinaError {
 }
 
 /**
- * Converts the error of a write that may have run into `outcome-unknown`. An agent's own error is kept, because it says
- * what happened.
+ * Chooses the error to throw for a write that may have run. An unreachable agent or an unclear response from a proxy
+ * becomes `outcome-unknown`. Any other error is kept, because it says what happened.
  */
 export function writeError(error: PatinaError): PatinaError {
   const { code, message, status } = error;

@@ -50,8 +50,8 @@ export class Repairs {
    */
   correctBucketDigest(table: string, bucket: number, { expected, found }: Pick<Bucket, "expected" | "found">): boolean {
     const { digest, guard, engine } = this.#context;
-    const rebase = (): boolean => digest.replaceSumIfUnchanged(table, bucket, expected, found);
-    return guard.write(() => engine.transactions.run("FULL", rebase));
+    const replaceChecksum = (): boolean => digest.replaceSumIfUnchanged(table, bucket, expected, found);
+    return guard.write(() => engine.transactions.run("FULL", replaceChecksum));
   }
 }
 

@@ -13,8 +13,8 @@ export const ROLL_CALL = {
   /** How long a router's response stays valid. */
   validMs: 6000,
   /**
-   * A router provides no roll if more agents of a region poll it, and a larger minority requests none. The unreachable
-   * hosts then get the benefit of the doubt, and keep their traffic.
+   * The longest roll. If more agents of a region poll a router, it provides no roll. A minority of more agents than
+   * this does not request one. The unreachable hosts then get the benefit of the doubt, and keep their traffic.
    */
   agentsMax: 64,
 } as const;

@@ -1,6 +1,7 @@
 /**
  * Replaces several files in one directory atomically, such as a certificate and its key. If the power fails at any
  * point, their usual paths lead either to all the old contents or to all the new ones, so readers need no recovery.
+ * This requires links. Where they cannot be created, each file is replaced separately.
  *
  * A rename can replace only one name at a time. Each file therefore briefly becomes a symbolic link that goes through
  * one shared link, `current`, in a temporary swap directory. For `member.key` and the swap directory `.iad.swap`:

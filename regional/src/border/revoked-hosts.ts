@@ -1,7 +1,7 @@
 /**
  * Exchanges lists of revoked hosts between a region and the routers, so that each tier also rejects the hosts that the
  * other tier has revoked. A router includes a digest of its list in each heartbeat response. The region's publisher
- * passes the digest to `exchangeIfDifferent`, which exchanges the full lists only if the digests differ.
+ * passes the digest to `exchangeIfDifferent`.
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
@@ -25,8 +25,8 @@ export class RevokedHosts {
   }
 
   /**
-   * Exchanges the lists if the router's digest, `theirs`, differs from this region's. Routers of earlier releases send
-   * no digest. A failed exchange is retried after the next heartbeat.
+   * Exchanges the full lists once for each new pair of differing digests. `theirs` is the router's digest, which
+   * routers of earlier releases do not send. A failed exchange is retried after the next heartbeat.
    */
   async exchangeIfDifferent(router: string, theirs: string | undefined): Promise<void> {
     if (theirs === undefined) return;

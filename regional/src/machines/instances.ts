@@ -27,7 +27,7 @@ const LIMIT = "LIMIT ? + 0";
 /** A page ends with the first row that takes it to this size. */
 const PAGE_BYTES_MAX = 8 << 20;
 
-/** Rows of one table that are listed together, in the order of their keys. */
+/** Rows of one table that are listed together. They are sorted by key only if they overflow the page. */
 export interface Group {
   readonly table: string;
   readonly columns: readonly string[];
@@ -118,7 +118,7 @@ function clausesForRowsAfter(
   return { sql: `${fromWhereAppSql(database, table)} AND ${where}${after}`, params: [app, ...from] };
 }
 
-/** The FROM and WHERE clauses that select an app's rows in a table. The app's name is the only parameter. */
+/** The app's name is the only parameter of the returned SQL. */
 export function fromWhereAppSql(database: Pick<ReplicatedDatabase, "apps">, table: string): string {
   return `FROM ${quoteName(table)} WHERE ${quoteName(database.apps.appColumn(table) ?? "app")} = ?`;
 }

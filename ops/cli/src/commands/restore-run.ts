@@ -66,6 +66,7 @@ export async function runRestore(
       note(pc.dim(message));
     },
   }).finally(() => progress.end());
+  // A dry run never calls `confirm`, so its plan is printed here. Nothing is confirmed.
   if (dryRun === true) await confirmUnlessDryRun(options, planLines(result, fleet, isCopyOfOtherFleet));
   const moves = await reconcileWithFleet(fleet, cluster, result, options);
   return { result, moves, took: seconds(systemNow().monotonicMs - began) };
@@ -93,7 +94,7 @@ async function reconcileWithFleet(
     note(
       "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );
-  // Ghosts are apps that the global index lists for the region, although the region no longer has them.
+  // The global index may still list apps that the restored region no longer has.
   if (isRunningRegion) await warnOfStaleIndexApps(fleet, cluster, options);
   return moves;
 }

@@ -66,7 +66,7 @@ export class Identifier {
   }
 
   /**
-   * Identifies any caller, except one whose signed header was not verified recently. For that caller it returns
+   * Identifies any caller, except one whose header is neither a token nor in the cache. For that caller it returns
    * undefined, and the asynchronous `identify` is needed.
    */
   identifySync({ authorization, certificate, isThisAgent }: Omit<Presented, "method" | "url">): Identified | undefined {

@@ -48,8 +48,8 @@ export function validateBody<R extends Route>(route: R, value: unknown): Body<R>
 type ListRoute<Item> = Omit<Route, "body"> & { readonly body: () => z.ZodType<Item[]> };
 
 /**
- * Like `validateBody`, for a route that takes one item or a list of any length. The error describes only the first wrong
- * item.
+ * Like `validateBody`, for a route that takes one item or a list of any length. The error describes only the first
+ * invalid item.
  */
 export function validateBodyItems<Item>(route: ListRoute<Item>, value: unknown): Item[] {
   const schema = route.body();

@@ -1,9 +1,11 @@
 /**
  * The API routes that read and write rows as JSON objects, without SQL, under `/v1/tables/:table/rows`. `GET` reads one
- * object by its key, `PUT` takes one object or a list, and `DELETE` takes keys. Each request is one transaction, and an
- * unchanged object is not replicated anew. With the content type `application/x-ndjson`, `PUT` and `DELETE` take a
- * stream of any length (a _load_), which is written in many transactions. `on_error=continue` then skips invalid lines
- * and reports them.
+ * object by its key, `PUT` takes one object or a list, and `DELETE` takes keys. An unchanged object is not replicated
+ * anew. A write has one of two forms:
+ *
+ * - A JSON body is written in one transaction.
+ * - With the content type `application/x-ndjson`, the body is a stream of any length (a _load_), which is written in
+ *   many transactions. `on_error=continue` then skips invalid lines and reports them.
  */
 import { AppError, type RowWrite, valueToJson } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";

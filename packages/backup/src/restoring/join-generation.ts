@@ -53,7 +53,7 @@ export async function replaceOldGeneration(
   const restorePoint = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
   if ((await restoreGeneration(start, objects, current, restorePoint)) === "restored") return;
 
-  // A successful restore saves the reverted rows and moves the old data aside. Without one, both are done here.
+  // Had `restoreGeneration` succeeded, it would have saved the reverted rows and moved the old data. Do both here.
   if (restorePoint !== undefined) saveRevertedRows(nodeDir, restorePoint, say);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });

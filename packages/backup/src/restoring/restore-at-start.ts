@@ -1,6 +1,6 @@
 /**
  * Decides at startup whether a node keeps its data or restores it from the object store, and runs that restore. If the
- * store fails, the node either starts without the store or keeps retrying.
+ * store fails, the node starts without the store, keeps retrying, or gives up if only an operator can help.
  *
  * A cluster begins in generation 1, and each restore by an operator raises that number. A node restores if it has no
  * data, or data of an older generation. A lost node, a lost region and a rolled-back region therefore all recover by
@@ -30,7 +30,8 @@ const RETRY_MAX_MS = 10_000;
  */
 export async function prepareDataDir(start: StartOptions): Promise<number> {
   const { objects, nodeDir } = start;
-  await finishInterruptedRestore(nodeDir); // Finishes a restore that was killed while it swapped the old and new directories.
+  // The previous process may have been killed while it swapped the old and new directories.
+  await finishInterruptedRestore(nodeDir);
   if (objects === undefined) {
     // No backup is configured. If a database exists, the result is unused, because the database stores its generation.
     if (existsSync(join(nodeDir, DATABASE_FILE))) return FIRST_GENERATION;

@@ -80,8 +80,8 @@ export function repairFlippedBit(bytes: Uint8Array, ring: KeyRing): Opened | und
   if (bytes.length > REPAIRED_BYTES_MAX) return undefined;
   for (const [at, byte] of bytes.entries()) {
     for (let bit = 1; bit < 256; bit *= 2) {
-      const reading = unwrapKey(bytes.with(at, byte ^ bit), ring);
-      if (reading.kind === "opened") return reading;
+      const unwrapped = unwrapKey(bytes.with(at, byte ^ bit), ring);
+      if (unwrapped.kind === "opened") return unwrapped;
     }
   }
   return undefined;

@@ -37,7 +37,8 @@ async function* eachChunk(path: string, chunkBytes: number, fileHash: Hash, pack
     for (let index = 0; ; index++) {
       const at = index * chunkBytes;
       const chunkHash = createHash("sha256");
-      // Most files are small, so allocate only what remains, plus one byte that shows whether the file has grown.
+      // Most files are small, so allocate only what remains, plus one byte. If the file has grown, that byte makes the
+      // chunks add up to more than the file's original size, and the upload then fails.
       const remainingBytes = Math.max(0, size - at);
       const buffer = Buffer.allocUnsafeSlow(Math.min(chunkBytes, remainingBytes + 1));
       const length = await fill(file, buffer, at, [chunkHash, fileHash]);

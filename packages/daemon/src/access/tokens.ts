@@ -75,7 +75,7 @@ export class Tokens implements TokensPort {
     return readTokens(this.#parts.database);
   }
 
-  /** Reports a token's expiry (`endMs`), and any other reason why it is invalid (`defect`). */
+  /** Reports a token's expiry (`endMs`), and any other reason why it is invalid (`problemIgnoringExpiry`). */
   check(token: StoredToken): ReturnType<TokensPort["check"]> {
     return checkToken(token, this.#parts.rules);
   }
@@ -125,9 +125,9 @@ export class Tokens implements TokensPort {
     const { database, rules, commit } = this.#parts;
     const token = readToken(database, id);
     if (token === undefined) return undefined;
-    const { endMs, problemIgnoringExpiry: defect } = this.check(token);
+    const { endMs, problemIgnoringExpiry } = this.check(token);
     const extension = extensionFor(
-      { id, endMs, defect: defect(), needsSignature: needsOperatorSignature(token, rules) },
+      { id, endMs, defect: problemIgnoringExpiry(), needsSignature: needsOperatorSignature(token, rules) },
       request,
       rules,
     );

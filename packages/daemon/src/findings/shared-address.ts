@@ -14,7 +14,7 @@ interface Observation {
    */
   readonly incarnation: number;
   readonly boot: number;
-  /** Since when the member has been `alive` or `suspect` without interruption. */
+  /** Since when the member has been "present", which means `alive` or `suspect`, without interruption. */
   presentSinceMs: number | undefined;
   lastPresentMs: number;
   /** Set permanently once the member has proved to be a running agent, and not just an old entry. */
@@ -57,8 +57,9 @@ export class SharedAddress {
     const isPresent = isUpFor("presence", state);
     observation.presentSinceMs = isPresent ? (observation.presentSinceMs ?? nowMs) : undefined;
     if (isPresent) observation.lastPresentMs = nowMs;
-    const isRefuting = incarnation > observation.incarnation || boot > observation.boot;
-    if (isRefuting || nowMs - (observation.presentSinceMs ?? nowMs) > PRESENT_FOR_MS) observation.isRunning = true;
+    const hasRefutedOrRestarted = incarnation > observation.incarnation || boot > observation.boot;
+    if (hasRefutedOrRestarted || nowMs - (observation.presentSinceMs ?? nowMs) > PRESENT_FOR_MS)
+      observation.isRunning = true;
     return observation.isRunning && nowMs - observation.lastPresentMs < GONE_AFTER_MS;
   }
 }

@@ -4,7 +4,8 @@
  * "held", the database does not request it again.
  *
  * If a change cannot be applied, for example because it violates a CHECK, only that change is rolled back. It goes into
- * the quarantine, and does not delay the other changes.
+ * the quarantine, and the other changes go ahead. If the quarantine is full, the change and its origin's later versions
+ * are instead left to be fetched again.
  */
 import {
   type ApplyOutcome,

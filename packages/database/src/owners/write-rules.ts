@@ -1,11 +1,13 @@
 /**
  * Decides whether this worker may make a local write, and whether the write changes the row's owner. In a table with
- * an owner column, only the worker named there may write a row:
+ * an owner column, that depends on the worker named there:
  *
  *   the row belongs to             worker w may
  *   w                              change it, delete it, name another owner (a hand-over) or none (a release)
  *   no worker, or does not exist   change it, take it, create it for itself or without an owner
  *   another worker                 only take it over, with a write that asks for that (`isClaim`)
+ *
+ * The one exception is a deletion that Patina itself makes on the owner's behalf (`asOwner`).
  *
  * A row's `epoch` counts its changes of owner, and a write with a higher epoch always wins. Its `mark` has two fields:
  * - `cut` is the last write that the new owner had seen, so that the former owner can tell which writes it has lost.
@@ -76,7 +78,7 @@ export class WriteRules {
 
   /**
    * Raises the epoch, and records `lastWrite` in the mark's field `cut`. Each epoch thus has one owner, unless two
-   * workers took the row without knowing of each other.
+   * workers took the row without knowing of each other. `beginsEpoch` says that this write settles any such conflict.
    */
   #asChangeOfOwner(row: PendingRow, lastWrite: Clock): PendingRow {
     const writerId = this.#origins.originOf(lastWrite.origin);

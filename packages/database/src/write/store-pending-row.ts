@@ -12,7 +12,7 @@ export function storeValues({ rows, key, todo }: PendingRow, values: readonly Sq
   const listsChangedColumns = typeof todo === "object";
   if (listsChangedColumns) rows.update(key, todo.update, values, clock);
   else if (todo === "insert") rows.upsert(key, values, clock);
-  else rows.setClock(key, clock); // Sets only the metadata.
+  else rows.setClock(key, clock); // `todo` is "stamp": the table already has the values.
 }
 
 export function storeDeletion({ rows, key, keyBytes, todo, appBefore }: PendingRow, clock: Clock): void {

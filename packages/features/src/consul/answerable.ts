@@ -33,8 +33,8 @@ export function assertAnswerable(sources: Sources, { dc, filter, key }: Query, a
 }
 
 /**
- * Throws if the request needs a region that is still loading. A region that is down causes an error only if there is
- * nothing else to return, so that one region's outage does not hide the other regions' machines.
+ * Throws if the request needs a region that is still loading. A region that is down (`unknown` or `lost`) causes an
+ * error only if there is nothing else to return, so that its outage does not hide the other regions' machines.
  */
 function assertNoRegionMissing(sources: Sources, dc: string | undefined, app: string | undefined): void {
   const { catalog, mayHave } = sources;

@@ -38,7 +38,7 @@ export async function checkAgent(
     }
   };
 
-  // First validate the whole file. `catchAsFindings` turns a thrown error into findings, so that the later checks still run.
+  // First validate the whole file. The later checks run even if this one fails.
   const isRouter = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
   const wholeFileValidator = isRouter ? globalConfigSchema : regionalConfigSchema;
   const checkWholeFile = async (): Promise<readonly Finding[]> => {
@@ -80,7 +80,7 @@ export async function checkAgent(
   if (dataConfig !== undefined) await add("data directory", async () => checkDataDir(dataConfig.node_dir, credentials));
 
   const storeConfig = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
-  // The purpose is `check` if an operator runs this directly, rather than through `patina join`.
+  // Secrets that all users can read are reported only if an operator runs this check directly, not in `patina join`.
   if (purpose === "check") findings.push(...checkSecrets(file, storeConfig?.checkpoint?.key_file));
   if (storeConfig === undefined) return findings;
   const setup = { memberConfig, dataConfig, credentials };

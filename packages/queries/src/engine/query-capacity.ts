@@ -2,7 +2,7 @@
  * Decides which live query (a SQL subscription) has to be closed when all queries together reach a limit. `LiveQueries`
  * asks this class, and does the closing. A _dormant_ query has no clients, and keeps its rows only on disk.
  *
- *   too many queries               a dormant query is closed, or else one of the caller that has the most
+ *   too many queries               a dormant query is closed, or else the API caller with the most queries loses one
  *   too many rows or bytes         the caller that uses the most loses its largest query
  *   too many bytes while dormant   the queries that have been dormant longest are closed
  */

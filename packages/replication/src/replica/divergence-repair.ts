@@ -18,6 +18,7 @@ export class DivergenceRepair {
   /** The queue of peers to merge. */
   readonly #differingPeers: DifferingPeers;
   #shouldAskPeersToMerge = false;
+  /** Whether the last comparison with any peer found equal rows. A fork counts as repaired only if it did. */
   #lastComparisonAgreed = false;
   /** A restart has interrupted the repair of a fork, and `onRound` has yet to resume it. */
   #hasForkFromLastRun: boolean;

@@ -16,7 +16,7 @@ import { revokedHostsOf } from "./replica-records.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
-/** Creates the database `path` with the user's tables and an empty index. Throws if a running router cannot be read. */
+/** Creates the database `path` with the user's tables and an empty index. Throws if copying from a router fails. */
 export async function createWithOwnTables(
   path: string,
   restore: RestoreCluster,

@@ -11,6 +11,7 @@
 const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as const;
 
 export class OversizeBackoff {
+  /** If set, the catalog does not list the region's apps from a partial load, which may reach the limit again. */
   wasEverTooLarge = false;
   /** When the region's machines were requested. Undefined once they have arrived. */
   #loadStartedAtMs: number | undefined;

@@ -36,7 +36,7 @@ export interface CachedPlacement {
 export interface ResolverOptions extends RegionAskerOptions {
   /** Plans which regions to ask. */
   readonly source: RouterSource;
-  /** The router's cache of apps. Reading an app with `subscribeAndRead` subscribes to its changes. */
+  /** The router's cache of apps. */
   readonly view: View;
 }
 
@@ -56,13 +56,14 @@ export class Resolver {
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
     const plan = source.plan(app, options);
-    const stopWaiting = view.acquireWaitingSlot(); // Counts this request towards the limit on waiting requests.
+    const releaseWaitingSlot = view.acquireWaitingSlot();
     const finish = (answers: readonly RegionAnswer[]): void => {
-      stopWaiting();
+      releaseWaitingSlot();
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
     this.#trySubscribe(plan);
     // Ask the regions in `plan.asks`. If they have no healthy machine, also ask the regions in `plan.fallback`.
+    // The argument "not-found" says that no region has reported the app so far.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
       if (!mustAskFallback(plan, answers)) return finish(answers);
       // If a region has the app (`here`), the client gets a result anyway, so unresponsive fallback regions are
@@ -98,7 +99,8 @@ export class Resolver {
     const { links } = this.#options;
     const { planVersion } = links;
     const cached = placement.regions.map(({ region }) => {
-      const { mirror } = links.getOrOpen(region); // The connection to each region caches that region's apps in a `mirror`.
+      // The connection to each region caches that region's apps in a `mirror`.
+      const { mirror } = links.getOrOpen(region);
       return { mirror, entry: mirror.get(app) };
     });
     return (nowMs) => {

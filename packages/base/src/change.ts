@@ -1,10 +1,11 @@
 /**
  * Defines a change, the unit of replication, and its binary encoding. A change holds the rows that one transaction
- * wrote, and is always sent whole. It is identified by its origin (the database that wrote it) and its version (the
+ * wrote, and is never split up. It is identified by its origin (the database that wrote it) and its version (the
  * transaction's sequence number there).
  *
  * Gossip transports the body without reading it; only the database encodes and decodes it. The body of a new change is
- * captured inside the writing transaction, not read from the rows later, so peers get exactly what was committed.
+ * captured inside the writing transaction, so peers get exactly what was committed. An older change may instead be
+ * rebuilt from the current rows.
  */
 import type { Hlc } from "./hlc.js";
 import { type OriginId, ORIGIN_ID_LENGTH } from "./ids.js";

@@ -108,7 +108,7 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   throw clearestError ?? noAgent();
 }
 
-/** Asks one agent, and leaves the order of the agents as it is. */
+/** Asks only the agent at `url`, and does not demote it if it fails. */
 export async function callAt<T>(caller: Caller, url: string, request: Call<T>, withinMs: number): Promise<T> {
   const outcome = await askOne(caller, url, request, withinMs);
   if ("error" in outcome) throw outcome.error;

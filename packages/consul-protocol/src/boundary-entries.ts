@@ -5,6 +5,7 @@
  *   What the parser does with a field       How the table rates the field
  *   honours it (`followed`, `of-kind`)      `carried`, which means supported
  *   ignores it with a warning (`reported`)  `unsupported`, or `harmless` if no lookup is affected
+ *   ignores it only in files (`reported`)   `carried`, with a note
  *   rejects the definition (`refused`)      `unsupported`
  */
 import { type Fields, normalizeFieldName } from "./fields.js";

@@ -147,15 +147,15 @@ export class Daemon {
 
   /**
    * Registers a _finding_, a health warning for operators. While `text` returns a message, the finding appears in
-   * `/readyz`, `patina status`, the dashboard and the metrics.
+   * `/readyz`, `patina status`, the dashboard and the metrics. With `afterSeconds`, it must first last that long.
    */
-  watchFinding(fault: FindingName, text: FindingText, afterSeconds?: number): void {
-    this.#parts.findings.watch(fault, text, afterSeconds);
+  watchFinding(name: FindingName, text: FindingText, afterSeconds?: number): void {
+    this.#parts.findings.watch(name, text, afterSeconds);
   }
 
   /** Evaluates a registered finding immediately, instead of within a second. */
-  checkFindingNow(fault: FindingName): void {
-    this.#parts.findings.checkOne(fault);
+  checkFindingNow(name: FindingName): void {
+    this.#parts.findings.checkOne(name);
   }
 
   /**
@@ -251,8 +251,8 @@ export class Daemon {
 
   /** Throws if the tier forbids the write, or if this host is revoked. A revoked host's writes reach no other agent. */
   #assertMayWrite(write: Write): void {
-    const { ownHostRevokedError: revoked } = this.access;
-    if (revoked !== undefined) throw revoked;
+    const { ownHostRevokedError } = this.access;
+    if (ownHostRevokedError !== undefined) throw ownHostRevokedError;
     this.#assertTierAllows(write);
   }
 }

@@ -3,8 +3,9 @@
  * suspect is called present. A node that is dead or has left is gone, and its record stays for a while as a tombstone,
  * so that delayed gossip cannot revive it.
  *
- * Records about other nodes enter through `offer`, and tombstones leave through `reap`. This node's own record changes
- * only through `refute` and `leave`. Every change updates a hash, by which two nodes notice that their lists differ.
+ * Records about other nodes enter through `offer`. A tombstone is dropped when it expires (`reap`), or earlier if the
+ * roster is full. This node's own record changes only through `refute` and `leave`. Two nodes compare a hash of the
+ * records to notice that their lists differ.
  *
  * A record's `boot` number identifies one start of the node's process. Within a boot, the node raises its `incarnation`
  * to refute an accusation that it is suspect or dead.
@@ -88,7 +89,7 @@ export class Roster {
     return [...this.#entries.values()].map(({ member }) => member).sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   }
 
-  /** The other nodes that are alive or suspect, sorted by node id. */
+  /** The present nodes other than this one, sorted by node id. */
   aliveOrSuspect(): readonly Member[] {
     this.#present ??= this.all().filter((member) => !isGone(member));
     return this.#present;
@@ -130,9 +131,7 @@ export class Roster {
     this.#setSelf({ ...this.#self, state: "left" });
   }
 
-  /**
-   * Rate-limits an action per node. Returns true, and records the action, if it was not taken in the last `everyMs`.
-   */
+  /** Returns true, and records the action, if the node is known and has not had the action in the last `everyMs`. */
   tryRateLimitedAction(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
     const entry = this.#entries.get(node);
     if (entry === undefined || now.monotonicMs - entry.lastActionMs[action] < everyMs) return false;

@@ -27,11 +27,11 @@ export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival:
   // A region stores only one note per id. If another machine named `m1` uses the id, that machine takes priority.
   if (isIdUsedByAnotherMachine(allRegions, candidate, appOfNote(arrival))) return false;
 
-  // Only two regions need the note: the source of the last move, and the first region, where the machine was created.
+  // Otherwise, only two regions need the note: the source of the last move, and the region that created the machine.
   const { region: sourceRegion, number: moveNumber } = arrival.note;
   // The source must record the last move. If fra's note is about move 3, a note about move 2 is not enough.
   if (candidate.region === sourceRegion) return lastRecordedMove(candidate) < moveNumber;
-  // The first region only has to keep the row from being created again, and any unexpired note does that.
+  // The creating region only has to keep the row from being created again, and any unexpired note does that.
   if (candidate.region === firstRegionOf(arrival)) return !hasUnexpiredNote(candidate);
   return false;
 }

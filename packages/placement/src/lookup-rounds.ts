@@ -1,7 +1,7 @@
 /**
- * To look up an app, a router sends a request (`PlannedRequest`) to each region where the global index lists the app. The index
- * may be outdated, so the router may also "probe" unlisted regions. This file divides the requests into two rounds of
- * limited size. Most probes wait for the second round, which is sent only if the first finds no healthy machine.
+ * To look up an app, a router sends a request to each region where the global index lists the app. The index may be
+ * outdated, so the router may also "probe" unlisted regions. This file divides the requests into two rounds of limited
+ * size. Most probes wait for the second round, which is sent only if the first finds no healthy machine.
  */
 import type { RouterConfig } from "./config.js";
 import type { PlannedRequest, ResolveOptions, RouterView } from "./lookup-plan.js";
@@ -46,9 +46,9 @@ export function chooseRounds(
 
 /** Selects the first `asksMax` regions that have an address, and notes why each of the others is not asked. */
 function limitAsks(ordered: readonly PlannedRequest[], asksMax: number): Round {
-  const reachable = ordered.filter(({ apis }) => apis.length > 0);
-  const asks = reachable.slice(0, asksMax);
-  const overLimit = reachable
+  const withAddress = ordered.filter(({ apis }) => apis.length > 0);
+  const asks = withAddress.slice(0, asksMax);
+  const overLimit = withAddress
     .slice(asksMax)
     .map((ask) => ({ ask, note: `not asked: more than ${asksMax} candidates` }));
   const withoutAddress = ordered.filter(({ apis }) => apis.length === 0);

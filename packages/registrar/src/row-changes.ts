@@ -1,11 +1,12 @@
 /**
  * Compares the rows that the registrar wants in the `machines` table with the stored rows, and plans one SQL statement
- * for each difference. Changes to stale rows are listed separately, so that `OwnRows` can write them first. For
- * example, if a deploy replaces a container, the old row is deleted before the new row is added.
+ * for each difference. A stored row is "stale" if it could send clients to a wrong address. Changes to stale rows are
+ * listed separately, so that the caller can write them first. For example, if a deploy replaces a container, the old
+ * row is deleted before the new row is added.
  */
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
-/** The rows by service id, which is the row's id without the prefix. */
+/** The rows by service id, such as `web` for the row whose id is `iad-1/docker/web`. */
 export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** A schema from the first release lacks these columns. */
@@ -22,7 +23,7 @@ export interface Change {
 }
 
 interface Plan {
-  /** Stops, deletes or corrects the rows that could send clients to a wrong address. */
+  /** Stops, deletes or corrects the stale rows. */
   readonly staleRowChanges: Change[];
   readonly otherChanges: Change[];
 }
@@ -37,7 +38,7 @@ export function planChanges(wanted: ReadonlyMap<string, Row>, rows: StoredRows, 
     const cells = Object.entries(row).filter(([name]) => columns.includes(name) || !OPTIONAL_COLUMNS.includes(name));
     if (cells.every(([name, value]) => stored?.[name] === value)) continue;
     const change = { id, logText: `${row.app} is ${row.state} ${row.address}`, ...upsertOf(cells) };
-    // Only a started row gets traffic, so a new or stopped row cannot mislead clients.
+    // Only a started row gets traffic. It is stale if its service has stopped, or has another address or app.
     if (stored?.["state"] !== "started") otherChanges.push(change);
     else if (row.state !== "started") stops.push(change);
     else if (stored["address"] === row.address && stored["app"] === row.app) otherChanges.push(change);

@@ -39,6 +39,7 @@ export function describeAgent(thisAgent: ThisAgent, node: string, region: Region
   // Normally these two are the same. A replaced node still claims `iad-2`, but its successor is that worker now.
   const claimedName = isSelf ? ownWorker : workerByNode.get(node);
   const worker = region.replaced.has(node) ? undefined : workerByNode.get(node);
+  // `isUpFor("work")` is true only for a node that is alive, and not for a suspect node.
   const competesForName = claimedName !== undefined && isUpFor("work", state);
   return {
     node,
@@ -55,7 +56,7 @@ export function describeAgent(thisAgent: ThisAgent, node: string, region: Region
     isInTransfer: worker !== undefined && isInTransfer(orders.of(worker), node, wallMs),
     // The region has not recorded this agent's name yet.
     isUnnamed: isSelf && workerByNode.get(node) !== ownWorker,
-    // The nodes of the hosts that got the same name earlier.
+    // The hosts that got the same name earlier. They are looked up only for a live node, to detect a name conflict.
     olderNodes: competesForName ? olderNodesOf(thisAgent, node, claimedName) : [],
   };
 }

@@ -3,7 +3,8 @@
  * the name in the region's database. If it replaces an older host with the same name, it also waits for that host to
  * go. `reasonToWait` describes what is outstanding, or returns undefined if nothing is.
  *
- * The wait happens only once: after it has ended, no name conflict makes the agent unready again.
+ * The wait also ends if the database refuses writes, because the name could then never be recorded. After the wait has
+ * ended, no name conflict makes the agent unready again.
  */
 import type { HostAgent } from "../machines/host-agent.js";
 
@@ -25,7 +26,6 @@ export class StartupWait {
     // An agent that has not caught up with its region is unready anyway, and cannot know yet who else has the name.
     if (this.#isOver || !hasSynced) return [];
     const reason = this.#reasonToWait();
-    // An agent that cannot write could never record its name, so it does not wait.
     if (reason !== undefined && !database.refusesWrites) return [reason];
     this.end();
     return [];

@@ -36,7 +36,7 @@ export class WorkerLeases {
     return this.#queue.run(async () => {
       // Step 2. Earlier tasks in the queue may have created or released this lease, so check and renew again.
       const isNewSchedulerLease = this.#schedulerRules.isNew(source);
-      if (isNewSchedulerLease) await this.#schedulerRules.makeRoomOrThrow(); // Throws if there is no room.
+      if (isNewSchedulerLease) await this.#schedulerRules.makeRoomOrThrow();
       this.inMemory.renew(source, report);
       // Write only this lease, so that another lease's pending write cannot make the renewal fail.
       const changes = this.#leasesDueForWriting().filter((lease) => lease.source === source);

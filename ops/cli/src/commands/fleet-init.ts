@@ -66,7 +66,7 @@ export async function init(flags: InitFlags): Promise<void> {
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
   const after = await fleet.init(regions, settings);
-  if (before !== undefined) noteRelistedHosts(before, after);
+  if (before !== undefined) noteRelistedHosts(before, after); // Adding a retired region brings its hosts back.
   // The settings now name the key's checkpoint store, so the fleet can start to use the saved key.
   if (key !== undefined) makeKeyCurrent(fleet, key, flags);
 

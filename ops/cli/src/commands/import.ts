@@ -129,7 +129,7 @@ async function importCorrosion(corrosion: string, options: ImportFlags & Destruc
     return shouldProceed;
   };
   const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
-  // `runAndRecordOutcome` always runs the copy. If `confirm` has begun the audit event, `runAndRecordOutcome` also records the outcome.
+  // The outcome is recorded only if `confirm` has begun the audit event.
   const copied = await event.runAndRecordOutcome(async () => copyCorrosion(corrosion, connect, wanted));
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }

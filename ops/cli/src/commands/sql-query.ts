@@ -59,6 +59,7 @@ export async function query(given: string | undefined, options: QueryFlags): Pro
   const missing: { region: string; reason: string }[] = [];
   const results = await Promise.allSettled(targets.map(ask));
   const responses = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  // Regions may return different columns. The first region that has rows decides the table's headings.
   const headings = (responses.find(({ rows }) => rows.length > 0) ?? responses[0])?.columns ?? [];
   results.forEach((result, i) => {
     const region = targets[i]?.name ?? "";

@@ -59,11 +59,11 @@ export class Upkeep {
 
   /** Runs the check if it is this member's turn, or if a known problem is due for another attempt. Never throws. */
   async doWhatIsDue(clock: Pick<StoreClock, "estimateMs">): Promise<void> {
-    const { cluster, notes, mayUseStore: isEntitled, onFailed } = this.#options;
+    const { cluster, notes, mayUseStore, onFailed } = this.#options;
     const nowMs = clock.estimateMs();
     // The newest checkpoints that members have announced. Each step reads them again, because they keep changing.
     const announced = (): AnnouncedCheckpoints => announcedIn(notes(), cluster.generation, clock.estimateMs());
-    if (!isEntitled()) return; // This host was excluded from its cluster, or the store is another fleet's.
+    if (!mayUseStore()) return; // This host was excluded from its cluster, or the store is another fleet's.
     if (announced().newest === undefined || !this.#isDue(nowMs)) return;
     try {
       await this.#checkAndRepair(announced, nowMs);
@@ -86,12 +86,13 @@ export class Upkeep {
   async #checkAndRepair(announced: () => AnnouncedCheckpoints, nowMs: number): Promise<void> {
     if (this.#damageAtStart !== undefined) this.#repair.onDamageFound(this.#damageAtStart, announced().base, nowMs);
     this.#damageAtStart = undefined;
-    const { objects, cluster, revoked, onMissingOrDamagedRecords: onRecords } = this.#options;
+    const { objects, cluster, revoked, onMissingOrDamagedRecords } = this.#options;
     await this.#checkNewest(announced, nowMs);
     const isReplaced = await this.#repair.replaceDamagedBase(announced(), nowMs);
     if (isReplaced) await this.#checkNewest(announced, nowMs);
+    // The metadata records include a notice for each revoked host.
     const records = await backUpAndRecreateRecords(objects, cluster.name, revoked());
-    if (records.putBack.length + records.damaged.length > 0) onRecords(records);
+    if (records.putBack.length + records.damaged.length > 0) onMissingOrDamagedRecords(records);
   }
 
   async #checkNewest(announced: () => AnnouncedCheckpoints, nowMs: number): Promise<void> {

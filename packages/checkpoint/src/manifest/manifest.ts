@@ -161,7 +161,6 @@ export function parseManifest(cluster: string, id: string, bytes: Uint8Array): M
   return parsed.data;
 }
 
-/** The key of a chunk of the manifest. */
 export function chunkKeyOf(
   objects: Pick<ObjectStore, "contentName">,
   cluster: string,

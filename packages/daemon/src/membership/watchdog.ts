@@ -25,16 +25,16 @@ export class Watchdog {
   }
 
   /**
-   * Runs one check. `silentMs` is how long the main thread's heartbeat is overdue. In the result, `lagMs` is the part
+   * Runs one round. `overdueMs` is how long the main thread's heartbeat is overdue. In the result, `lagMs` is the part
    * of that time which counts, and `isWedged` is true if it exceeds the limit.
    */
-  round(nowMs: number, silentMs: number): { readonly lagMs: number; readonly isWedged: boolean } {
+  round(nowMs: number, overdueMs: number): { readonly lagMs: number; readonly isWedged: boolean } {
     const { everyMs, abortAfterMs } = this.#config;
     if (this.#lastRoundMs !== undefined && nowMs - this.#lastRoundMs > everyMs * LATE_FACTOR) {
       this.#excusedUntilMs = nowMs;
     }
     this.#lastRoundMs = nowMs;
-    const lagMs = Math.max(0, Math.min(silentMs, nowMs - this.#excusedUntilMs));
+    const lagMs = Math.max(0, Math.min(overdueMs, nowMs - this.#excusedUntilMs));
     return { lagMs, isWedged: lagMs > abortAfterMs };
   }
 }

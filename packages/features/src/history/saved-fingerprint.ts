@@ -9,7 +9,7 @@ type Prepare = (sql: string) => PreparedStatement;
 
 /**
  * Saves the fingerprint in the one-row table `level`, prefixed with `hostBootId`, which changes whenever the host
- * reboots. Pass an undefined fingerprint to force a scan after the next start.
+ * reboots. An undefined fingerprint is saved as "", which matches no rows, and so forces a scan after the next start.
  */
 export function saveFingerprint(prepare: Prepare, hostBootId: string, fingerprint: string | undefined): void {
   const saved = hostBootId + (fingerprint ?? "");

@@ -1,6 +1,7 @@
 /**
  * Chooses the app names for one page of `GET /v1/overview/apps`. The cursor, `after`, is the name of the last app on
- * the previous page. That app moves in the list if its health changes, so `group` says where it was at the time.
+ * the previous page. That app moves in the list if its health changes, so the client can also send the `group` that the
+ * app was in at the time: `down`, `degraded` or `other`.
  */
 import type { AppsQuestion } from "./apps-question.js";
 import type { AppMap } from "./fleet-source.js";
@@ -56,7 +57,8 @@ export function groupOf(app: string, { health, isByName }: AppsQuestion, apps: A
 function unhealthyAfterCursor({ health, after, group }: AppsQuestion, apps: AppsByHealth): readonly string[] {
   if (after === START || group === undefined || health === "emptied")
     return afterCursor(selectByHealth(health, apps), after);
-  if (group === "other") return [];
+  if (group === "other") return []; // The cursor is past all unhealthy apps.
+  // Continue in the cursor's group. The down apps come first, so after a down app all degraded apps remain.
   const rest = afterCursor(apps[group], after);
   return selectByHealth(health, group === "down" ? { ...apps, down: rest } : { down: [], degraded: rest });
 }

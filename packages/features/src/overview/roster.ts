@@ -2,7 +2,7 @@
  * A snapshot of the state of this cluster's members and backup, built only from what the agent already knows. It
  * combines the roster (the members recorded in the database) with their liveness from gossip, and gives each a display
  * name. It is the basis of the cluster report for the dashboard, and of the metric `patina_conditions`. A member is
- * `unwell` if it is dead, stopped or not ready.
+ * `unwell` if it is `dead`, `stopped`, or running but not ready (`behind`).
  */
 import { hlcToMs, isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -66,7 +66,7 @@ export class Roster {
     return this.#othersWithSameName(node).length === 0 ? name : `${name} (${this.#describeNode(node)})`;
   }
 
-  /** Counts the members by state, and names the unwell ones. `reasonsOf` says why a member is not ready (`behind`). */
+  /** Counts the members by state, and names the unwell ones. `reasonsOf` says why a member is `behind`. */
   summary(
     reasonsOf: (node: string) => readonly string[] | undefined,
   ): Pick<ClusterReport, "by" | "workers" | "unwell" | "checkpoints"> {

@@ -106,6 +106,7 @@ export type LiveEvent =
   | { readonly kind: "ended"; readonly id: string; readonly failure: LiveFailure }
   | { readonly kind: "warning"; readonly text: string };
 
+/** A reply's `to` is the number of the request that it answers. */
 export type FromThread = LiveEvent | { readonly kind: "reply"; readonly to: number; readonly reply: LiveReply };
 
 export interface LiveFailure {

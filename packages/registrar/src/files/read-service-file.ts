@@ -40,14 +40,14 @@ export async function readServiceFile(
     const { document, problems } = await parseText(text, format, thread);
     const found = definitionsIn(document, format);
     if (found !== undefined) return { text, definitions: { ...found, problems: [...problems, ...found.problems] } };
-    // Consul users turn a service off by commenting it out, so such a file's services are removed. A completely empty
-    // file may be half written, so it keeps them.
+    // The file defines nothing. Consul users turn a service off by commenting it out in HCL, so such a file's services
+    // are removed. An empty file, which may be half written, keeps its services, and so does a TOML or JSON file.
     if (format === "hcl" && text.trim() !== "")
       return { text, definitions: NOTHING, problem: `${path} is ignored: it defines no service` };
     return { text, problem: `${path} is ignored, and any rows of it stay: it defines no service` };
   } catch (thrown) {
     const problem = `${path} is ignored, and its rows stay: ${messageOf(thrown)}`;
-    // Without `text`, the next scan parses the file again.
+    // If the thread that parses HCL has died, the file may be valid. Omit `text`, so that the next scan tries again.
     const hasThreadDied = thrown instanceof AppError && thrown.code === "internal";
     if (text === undefined || hasThreadDied) return { problem, isMistake: true };
     return { text, problem, isMistake: true };

@@ -51,10 +51,7 @@ export type Entries = ReadonlyMap<string, Entry>;
 /** Consul represents maintenance mode as a check with such an id, and puts the reason in the check's `Notes`. */
 const MAINTENANCE = /^_(node|service)_maintenance/;
 
-/**
- * Whether a service should be mirrored. Connect's proxies and gateways are useless without the mesh, and so is Consul's
- * entry for its own servers.
- */
+/** Leaves out Connect's proxies and gateways, which are useless without the mesh, and Consul's own servers. */
 export function shouldMirror({ Kind, Service }: ListedService): boolean {
   return Kind === "" && Service !== "consul";
 }
@@ -80,11 +77,11 @@ function entryOf(listed: ListedService, checks: readonly ListedCheck[]): Entry {
     }));
   try {
     const supportedFields = { ID, Name, Address, Port: Port || defaultPort(Ports), Tags, Meta, Weights };
-    const { service, unfollowed } = readService(supportedFields, "request");
+    const { service, unfollowed: warnings } = readService(supportedFields, "request");
     const ignored = unsupportedFieldsIn("service", listed).map(
       ({ field, key, why }) => `${quoted(key === undefined ? field : `${field}.${key}`)} is ignored: ${why}`,
     );
-    const problems = [...unfollowed, ...ignored].map((text) => `service ${ID}: ${text}`);
+    const problems = [...warnings, ...ignored].map((text) => `service ${ID}: ${text}`);
     return { service: { ...service, results }, problems, ...(maintenance !== undefined && { maintenance }) };
   } catch (thrown) {
     return { problems: [`service ${ID} is left out: ${messageOf(thrown)}`] };
@@ -98,7 +95,7 @@ function withoutSecrets(output: string): string {
   return output.replaceAll(/(https?:\/\/)(?:[^\s/]*@)?([^\s?"]*)(?:\?[^\s"]*[^\s":])?/g, "$1$2");
 }
 
-/** Whether two entries are equal apart from the text of their checks' outputs, which may differ on every probe. */
+/** A check's output may differ on every probe, so this compares only whether the output is empty. */
 export function equalsIgnoringOutputText(a: Entry | undefined, b: Entry | undefined): boolean {
   const outline = (it: Entry | undefined): unknown => {
     const results = it?.service?.results?.map(({ name, status, output }) => [name, status, output === ""]);

@@ -1,8 +1,8 @@
 /**
- * Delays received changes whose timestamps are ahead of this node's clock, until their time has come. Applying such a
- * change would advance this node's hybrid logical clock, so one fast clock would drag all others along. The changes
- * themselves stay in the inbox. This class tracks which writers (origins) are blocked, sets the timer, and raises an
- * alarm if a clock is far ahead.
+ * Delays received changes that are "early": their timestamps are more than `aheadMaxMs` ahead of this node's clock.
+ * Applying such a change would advance this node's hybrid logical clock, so one fast clock would drag all others along.
+ * The changes themselves stay in the inbox until they are due. This class tracks which writers (origins) are blocked,
+ * sets the timer, and raises an alarm if a clock is far ahead.
  */
 import { type Change, type Hlc, hlcFromMs, hlcToMs, type Now, type OriginId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -35,12 +35,12 @@ export class EarlyChanges {
   }
 
   /**
-   * The latest timestamp that may be applied now. It is based on the wall clock or on the latest timestamp seen so far
-   * (`highWater`), whichever is later, so that replication continues even if all wall clocks are set back.
+   * The latest timestamp that may be applied now. A change may be `aheadMaxMs` ahead of the wall clock, or of the
+   * latest timestamp seen so far if that is later. Replication thus continues even if all wall clocks are set back.
    */
-  latestAccepted({ wallMs }: Now, highWater: Hlc): Hlc {
+  latestAccepted({ wallMs }: Now, latestSeen: Hlc): Hlc {
     const wall = hlcFromMs(wallMs);
-    return (wall > highWater ? wall : highWater) + hlcFromMs(this.#config.aheadMaxMs);
+    return (wall > latestSeen ? wall : latestSeen) + hlcFromMs(this.#config.aheadMaxMs);
   }
 
   /** Records the early change of each blocked origin, and schedules a check for when the first of them is due. */

@@ -1,6 +1,7 @@
 /**
  * Caches the apps that another agent pushes to this agent. For example, a router subscribes to `web` at one agent in
- * iad, its "primary". The primary sends `web`'s state (a "part") at once, and again after each change.
+ * iad, its "primary". The primary sends `web`'s state (a "part") at once, and again after each change. On the wire,
+ * subscribing is called `follow`, and unsubscribing is called `drop`.
  *
  * If the primary fails, the cached parts are still served, but are marked as stale: the inherited `markStale` sets an
  * entry's `staleSinceMs`. Every app is then requested from a new primary, whose reply clears that mark.
@@ -17,7 +18,7 @@ export interface MirrorEntry<Part> extends EntryAge {
   failure: string | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
-  /** True if the app is subscribed by name (`follow`), and not only as one of all apps (`setSubscribedToAll`). */
+  /** True if the app is subscribed by name (`subscribe`), and not only as one of all apps (`setSubscribedToAll`). */
   isFollowed: boolean;
   /** Since when all columns of the app's rows have been wanted. Undefined while the endpoint columns are enough. */
   rowsSinceMs: number | undefined;
@@ -57,7 +58,7 @@ export class Mirror<Part> extends MirrorAges {
   #sendToPrimary: ((request: LinkRequest) => void) | undefined;
   /** The queue of apps to request from a new primary. `finish(app)` makes room for the next request. */
   protected readonly resumption: Resumption;
-  readonly #retries = new AppRetries((app) => this.#sendFollow(app));
+  readonly #retries = new AppRetries((app) => this.#sendSubscribe(app));
   #followsAllApps = false;
   /** The number of machines in all cached parts. */
   machines = 0;
@@ -67,7 +68,7 @@ export class Mirror<Part> extends MirrorAges {
   constructor(options: MirrorOptions<Part>) {
     super();
     this.#options = options;
-    this.resumption = new Resumption(options.resumingMax, this.entries, (app) => this.#sendFollow(app));
+    this.resumption = new Resumption(options.resumingMax, this.entries, (app) => this.#sendSubscribe(app));
   }
 
   get isInUse(): boolean {
@@ -92,11 +93,12 @@ export class Mirror<Part> extends MirrorAges {
 
   // 1. Subscribing.
 
+  /** True only for a subscription by name that has exactly this choice of columns. */
   isSubscribed(app: string, wantsAllColumns: boolean): boolean {
     const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return false;
-    const followsAllColumns = entry.rowsSinceMs !== undefined;
-    return followsAllColumns === wantsAllColumns;
+    const hasAllColumns = entry.rowsSinceMs !== undefined;
+    return hasAllColumns === wantsAllColumns;
   }
 
   /**
@@ -112,10 +114,10 @@ export class Mirror<Part> extends MirrorAges {
       Object.assign(entry, { ...saved, part: undefined });
       this.#setPartAndCount(entry, saved.part);
     }
-    this.#sendFollow(app);
+    this.#sendSubscribe(app);
   }
 
-  /** Ends the subscription that `follow` began. */
+  /** Ends a subscription by name. The app stays cached if the subscription to all apps covers it. */
   unsubscribe(app: string): void {
     const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return;
@@ -158,7 +160,7 @@ export class Mirror<Part> extends MirrorAges {
     this.entries.delete(app);
   }
 
-  #sendFollow(app: string): void {
+  #sendSubscribe(app: string): void {
     const wantsAllColumns = this.entries.get(app)?.rowsSinceMs !== undefined;
     this.#sendToPrimary?.(wantsAllColumns ? { follow: app, rows: true } : { follow: app });
   }
@@ -237,7 +239,6 @@ export class Mirror<Part> extends MirrorAges {
     }
   }
 
-  /** Whether some apps have not been requested from the new primary yet. */
   get hasAppsLeftToRequest(): boolean {
     return this.resumption.hasQueuedApps;
   }

@@ -29,7 +29,8 @@ export class HeartbeatWatch {
     const agentsFingerprint = JSON.stringify([heartbeat?.generation, heartbeat?.apis, grade === "fresh"]);
     if (agentsFingerprint !== this.#agentsFingerprint && heartbeat !== undefined) ping(link);
 
-    // Rebuild the region's apps if it may now rank differently among the regions.
+    // Each cached app lists its regions in order of preference. Rebuild this region's apps if the region was restored,
+    // or if its place in that order may have changed with its grade or its round-trip time.
     const rankFingerprint = JSON.stringify([heartbeat?.generation, grade, rttRank(link.rttMs)]);
     if (rankFingerprint !== this.#rankFingerprint) this.#rebuildApps();
     this.#agentsFingerprint = agentsFingerprint;

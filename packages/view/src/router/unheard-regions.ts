@@ -15,7 +15,7 @@ export interface Unheard {
   readonly overdue: readonly string[];
 }
 
-/** A heartbeat is overdue after this share of `freshMs`, which is three heartbeat intervals. */
+/** `freshMs` is three heartbeat intervals, so with this share of it, a heartbeat is overdue after 1.5 intervals. */
 const OVERDUE_SHARE = 0.5;
 
 export class UnheardRegions {

@@ -24,15 +24,15 @@ const STALE_AGENT_REASON = "its agent may lack changes of its region";
 // A region that responds.
 
 /**
- * Returns the answer of a region that has sent `part`. If the client asked the lookup to wait for a write,
- * `hasAwaitedWrite` says whether this region has the write.
+ * Returns the answer of a region that has sent `part`. It is `here` or `not-here`, except that an agent which may lack
+ * changes (a stale agent) cannot prove an app absent, so its `not-here` becomes `unreachable`. If the client asked the
+ * lookup to wait for a write, `hasAwaitedWrite` says whether this region has the write.
  */
 export function liveAnswer(region: string, part: RegionPart, delays: Delays, hasAwaitedWrite?: boolean): RegionAnswer {
   const { generation } = part; // It increases each time the region is restored from a backup.
   const waitResult = hasAwaitedWrite === undefined ? {} : { hasWaited: hasAwaitedWrite };
   const isAgentStale = delays.staleMs > 0;
   if (isAppAbsent(part)) {
-    // A stale agent cannot prove that its region lacks the app.
     if (isAgentStale) return { region, outcome: "unreachable", reason: STALE_AGENT_REASON };
     return { region, outcome: "not-here", generation, ...waitResult };
   }
@@ -119,7 +119,6 @@ export function unreachableAnswer(
   return { ...withoutMachines, last: { ...lastKnownMachines, ageMs } };
 }
 
-/** Returns the time at which an app's last known machines expire. */
 export function lastKnownExpiryMs(
   ask: PlannedRequest,
   link: RegionLink,
@@ -134,8 +133,8 @@ export function lastKnownExpiryMs(
 
 /** Returns a reason to treat the region as unreachable if the cached part predates the region's latest restore. */
 export function whyOutdatedByRestore(ask: PlannedRequest, part: RegionPart | undefined): string | undefined {
-  const isReplaced = part !== undefined && predatesRestore(part, ask);
-  return isReplaced ? `generation ${ask.generation} has not answered yet` : undefined;
+  const isOutdated = part !== undefined && predatesRestore(part, ask);
+  return isOutdated ? `generation ${ask.generation} has not answered yet` : undefined;
 }
 
 function predatesRestore(part: RegionPart, { generation: currentGeneration }: PlannedRequest): boolean {

@@ -75,7 +75,7 @@ export interface Scope {
   /** The select list. As in SQLite, the clauses after FROM may use its aliases. */
   readonly items: Select["items"];
   readonly windows?: Select["windows"];
-  /** Set while compiling a WHERE or ON condition. */
+  /** Set while compiling a WHERE or ON condition, in which SQLite must be forced to run `random()` for each row. */
   readonly isFilter?: boolean;
 }
 

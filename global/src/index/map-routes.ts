@@ -42,7 +42,7 @@ export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, audit
   });
 }
 
-/** Converts a quarantined row for the API. `lastGood` is the row's last valid value, which lookups keep using. */
+/** `lastGood` is the row's last valid value, which lookups keep using. */
 export function quarantinedRowJson(
   row: ReturnType<Rib["quarantine"]["list"]>[number],
 ): Answer<typeof API.listMapQuarantine>["rows"][number] {

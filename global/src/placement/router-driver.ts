@@ -55,7 +55,7 @@ export class RouterDriver {
     return new Promise((resolve) => this.resolveWithCallback(app, options, resolve));
   }
 
-  /** The callback form of `resolve`. If the result equals an `earlier` result, `done` receives that same object. */
+  /** If the result equals an `earlier` result, `done` receives that same object. */
   resolveWithCallback(
     app: string,
     options: ResolveOptions,
@@ -74,10 +74,7 @@ export class RouterDriver {
     this.#options.metrics.onResolved(result);
   }
 
-  /**
-   * The state of the connection to a region. As in a circuit breaker, `open` means that none of its agents is
-   * responding.
-   */
+  /** As in a circuit breaker, `open` means that none of the region's agents is responding. */
   connectionHealthOf(region: string): { readonly rttMs: number | null; readonly circuit: "open" | "closed" } {
     const link = this.router.links.find(region);
     return { rttMs: link?.rttMs ?? null, circuit: link?.failure === undefined ? "closed" : "open" };

@@ -21,7 +21,6 @@ export function createUpkeep(context: BackupContext, jobs: BackupJobs, mayUseSto
     takeBase: async () => jobs.takeAndAnnounceBase(),
     drill: async (id) => jobs.runAndAnnounceDrill(id),
     onFailed: (work, err) => reportFailure(context, work, err),
-    // `Upkeep` calls this when it has found missing or damaged metadata records in the store.
     onMissingOrDamagedRecords: (repairs) =>
       log.warn(repairs, "records in the checkpoint store were missing or are damaged; copies replace them"),
   });

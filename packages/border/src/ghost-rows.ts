@@ -14,7 +14,7 @@ import type { IndexRow } from "./summary-messages.js";
  * of published rows, because an agent can withdraw only rows on that list.
  *
  * `appsOverLimit` holds up to `overflowMax` apps that exist in the region, but that this agent has not published
- * because it already has `appsMax` rows.
+ * because it already has `appsMax` rows. If the index has such an app, the app also joins `ownRows`, but is no ghost.
  */
 export function adoptGhosts(
   indexRows: Iterable<IndexRow>,
@@ -31,8 +31,7 @@ export function adoptGhosts(
     if (isNewerThanLocalData(indexRow)) continue; // The app may not have replicated to this agent yet.
     // Adopting rows may take `ownRows` beyond `appsMax`, but by at most `overflowMax` rows.
     if (ownRows.size >= appsMax + overflowMax) break;
-    // If the app is in `appsOverLimit`, it exists, and another agent had room to publish it. Its row is no ghost, so
-    // the app just moves to `ownRows`.
+    // The index can have an app from `appsOverLimit` if an earlier publisher had room for it.
     const existsInRegion = appsOverLimit.remove(app);
     const row = ownRows.add(app, appClass, latestLocalWrite, existsInRegion);
     if (!existsInRegion) ghosts.push(row);

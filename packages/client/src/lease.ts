@@ -36,8 +36,8 @@ const NO_SEGMENT = /^\.{0,2}$/;
 
 /**
  * Takes the lease `name`, and renews it until it is closed, the client's signal aborts, or the program exits.
- * Throws if the agent does not grant it.
- * A later renewal that fails is reported to the client's `onRetry`, and tried again.
+ * Throws if the agent does not grant the lease. A later renewal that fails is tried again, and is reported to the
+ * client's `onRetry`. Without `onRetry`, one warning is printed for each series of failures.
  */
 export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, name: string): Promise<Lease> {
   const reader = readerForLease(patina, name);
@@ -76,6 +76,7 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
       closed.abort();
       await renewal; // A renewal that arrived after the deletion would recreate the lease.
       const request = { path: `${path}?worker=${encodeURIComponent(worker)}`, method: "DELETE", read: () => undefined };
+      // The release must work even after the client's signal has aborted.
       await call({ ...reader, signal: undefined }, request);
     },
   };

@@ -52,6 +52,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
         const events = lines.map((line): unknown => JSON.parse(line));
         const values = stream.read(events, url);
         reconnects.noteReceived();
+        // The agent works, so it regains its place in the order of preference if it had failed earlier.
         if (isWatch && values.length > 0) agents.preference.noteAnswer(url);
         yield values;
         // The agent may end the stream with an error line, which the consumer has just received in `values`. The

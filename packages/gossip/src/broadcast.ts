@@ -1,8 +1,8 @@
 /**
  * Batches this member's newly committed changes before they are pushed to the other members. The first change is sent
- * immediately, and opens a window of a few milliseconds. Changes within the window are sent together when it ends.
- * Pushing only reduces latency, because a peer fetches anything that it misses in its periodic comparison
- * (anti-entropy).
+ * immediately, and opens a window of a few milliseconds. Changes within the window are sent together when it ends, or
+ * sooner if they fill a batch. Pushing only reduces latency, because a peer fetches anything that it misses in its
+ * periodic comparison (anti-entropy).
  *
  * For example, with a window of 2 ms, a change at 0 ms is sent at once. Changes at 0.5 ms and 1 ms are sent together at
  * 2 ms, which starts another window. If that window stays empty, the next change is sent at once again.
@@ -13,7 +13,7 @@ import type { GossipConfig } from "./config.js";
 export interface BroadcastStep {
   /** Changes to push now, one frame per batch. */
   readonly batches: readonly (readonly Change[])[];
-  /** Some of the changes delete rows. */
+  /** Some of the changes delete rows. They get priority, because proxies may still be using a deleted machine. */
   readonly isUrgent: boolean;
   /** Call `onWake` after this delay. Undefined means that no new timer is needed. */
   readonly wakeAfterMs: number | undefined;

@@ -85,7 +85,6 @@ function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
       throw errorAtOffset(record, field.offset, thrown);
     }
   });
-  // This throws if the record is a spreadsheet's row of totals.
   layout.totals.addOrThrowIfTotalsRow(
     record,
     values.map(([, value]) => value),

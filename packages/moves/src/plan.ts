@@ -31,7 +31,7 @@ export type MovePlan =
   /** The next step, or an obstacle: several machines have the id, or another machine is in the way. */
   | Exclude<SettlementPlan, { readonly kind: "orphaned" | "unread" }>
   | { readonly kind: "done" }
-  /** No region has the machine. */
+  /** No region that was read has the machine, or the destination was not read. */
   | { readonly kind: "absent" }
   /** The machine is already moving to a different region than the requested one. */
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
@@ -49,10 +49,10 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   if (machine !== undefined && otherMachines.length > 0)
     return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
-  // Several machines may have used the id in turn. `latestNotePerMachine` returns the place with each machine's latest note.
+  // Several machines may have used the id in turn. For each, find the place that has its latest note.
   const latestNotes = survey.latestNotePerMachine().filter((place) => isSameApp(appOfNote(place), app));
 
-  // If the machine is already leaving, `arrive` is next. `hasRowMatchingNote` checks that the note is about this machine.
+  // If the machine is already leaving, `arrive` is next. The note must be about the row that is beside it.
   const source = latestNotes.find(
     (place) => place === machine && place.note.state === "leaving" && hasRowMatchingNote(place),
   );
@@ -141,7 +141,9 @@ function isTurningBack(
 function planForAbsentMachine(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
   if (!hasMoveNote(to) || hasNoteExpired(to)) return { kind: "absent" };
   const isIdBlocked = to.note.state === "gone" && isSameApp(appOfNote(to), app);
+  // Unless every region was read, the machine may still exist elsewhere, so its id must not be freed.
   if (!isIdBlocked || !survey.isWhole) return { kind: "absent" };
   const newMachineNote = firstNote(to, survey.nextMoveNumber, "here", to.region);
-  return step({ ...commonStepFields(to, appOfNote(to)), kind: "stay", note: newMachineNote }); // `stay` writes only the note.
+  // No move is finishing here. The step `stay` is used because it writes only the note.
+  return step({ ...commonStepFields(to, appOfNote(to)), kind: "stay", note: newMachineNote });
 }

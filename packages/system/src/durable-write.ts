@@ -77,7 +77,7 @@ export function syncToDisk(path: string): void {
   }
 }
 
-/** Syncs a directory and everything below it, for example after a change of owners. It does not follow the links in it. */
+/** Syncs a directory and everything below it, for example after a change of owners. It follows no link in it. */
 export function syncTreeToDisk(dir: string): void {
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     if (entry.isDirectory()) syncTreeToDisk(join(dir, entry.name));

@@ -10,7 +10,7 @@ import { systemNow } from "@patina/system";
 
 type MovesSource = Pick<ReplicatedDatabase, "moves">;
 
-/** Whether a machine of the app moved from or to this region so recently that readers may still ask here for it. */
+/** Whether a machine of the app moved from or to this region so recently that subscribers may still ask for it. */
 export function hasMovedLately({ moves }: MovesSource, app: string): boolean {
   const { wallMs } = systemNow();
   return moves.of(app).some((move) => isRecentMove(move, wallMs));

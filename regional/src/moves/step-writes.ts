@@ -41,6 +41,7 @@ export function stepWrites(database: AgentDatabase, step: Step, machine: Machine
   // A note names the machine's app. If the step does not give it, use that of the row, or else of the previous note.
   const app = step.app ?? machine.app ?? machine.noteApp ?? "";
   const notes = noteWrites(database, step, app);
+  // With `depart`, the machine has arrived in another region, so its row here is deleted.
   if (step.kind === "depart") return [{ ...writeIfUnchanged(table, stored, { id }), deleted: true }, ...notes];
   return notes; // The steps `leave` and `stay` do not touch the row.
 }
@@ -59,6 +60,7 @@ function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedSt
   const noteWrite = moves.buildWrite({ table, id, app, atMs, note: note as MoveNote });
   // `seen` is the version tag of the note that the command has read, or null if there was none.
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
+  // `safeWallMsOf` is never in the future, so a fast clock expires no note early. The note being written is spared.
   const expiredNoteDeletions = moves
     .all()
     .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table))

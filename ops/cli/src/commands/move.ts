@@ -82,11 +82,11 @@ async function settle(id: string | undefined, options: MoveFlags): Promise<void>
   const wanted = { fleet: await loadFleet(options), only, table };
   const event = new CommandAuditEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
   const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
-  // Only `--abandon` is destructive, so only `--abandon` announces a plan and records an audit event. `confirmUnlessDryRun`
-  // returns false for a dry run.
+  // Only `--abandon` is destructive, so only `--abandon` announces a plan and records an audit event.
+  // `confirmUnlessDryRun` returns false for a dry run.
   const mayWrite = abandons !== true || (await confirmUnlessDryRun(options, [plan]));
   if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
-  // `runAndRecordOutcome` always runs `settleMoves`. If the audit event was begun above, `runAndRecordOutcome` also records the outcome.
+  // The outcome is recorded only if the audit event was begun above.
   const moves = await event.runAndRecordOutcome(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
   // `unread` lists the regions that could not be checked.

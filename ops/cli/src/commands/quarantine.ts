@@ -109,7 +109,10 @@ async function retry(options: QuarantineFlags): Promise<void> {
   if (answers.some(({ remaining }) => remaining > 0)) process.exitCode = EXIT.findings;
 }
 
-/** Discards the change on every agent that has it, since any remaining copy would spread again. */
+/**
+ * Discards the change on every selected agent that has it, since any remaining copy would spread again. Without
+ * `--yes`, it only shows which agents have the change.
+ */
 async function discard(origin: string, version: string, options: DiscardFlags): Promise<void> {
   const wanted = parseChangeId(origin, version);
   const agents = selectedAgents(await loadFleet(options), options);

@@ -56,6 +56,7 @@ export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: Co
   const confirm = async ({ counts }: Difference): Promise<void> => {
     const written = counts.filter(({ outcome }) => ["insert", "update", "delete"].includes(outcome));
     const plan = written.map(({ outcome, rows, table }) => `${outcome} ${counted(rows, "row")} of ${table}`);
+    // A dry run records no event. Returning does not cancel the rewrite, but `mayWrite` below keeps it from writing.
     if (!(await confirmUnlessDryRun(flags, plan.length === 0 ? ["write no row"] : plan))) return;
     await event.begin("The rows that were already written are kept. Run the command again to write the rest.");
   };

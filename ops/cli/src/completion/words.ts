@@ -31,7 +31,7 @@ export function wordsOf(program: Command): Words {
   return words;
 }
 
-/** Returns a command's options. A subcommand without any of its own uses its parent's. */
+/** Returns a command's options. A command without any uses its parent's, unless the parent is `patina` itself. */
 function optionsOf({ options, parent }: Command): readonly Option[] {
   return options.length === 0 && parent?.parent ? parent.options : options;
 }

@@ -2,7 +2,7 @@
  * Pauses checkpoints while replicas have diverged, which means that this agent and a peer have the same transactions
  * but different rows. One of the replicas is then wrong, and nobody knows which. A checkpoint of the wrong replica
  * would restore wrong rows, and a delta from one replica on top of the other's checkpoint could not be restored at all.
- * After a divergence, the next checkpoint must be a base (a full checkpoint).
+ * After a divergence, the next checkpoint must therefore be a base (full), and not a delta (incremental).
  */
 import type { AgentEvent } from "@patina/replication";
 import { AppError, isUpFor, type NodeId } from "@patina/base";
@@ -46,7 +46,6 @@ export class Divergence {
     if (hadDiverged) this.#needsBaseAfterMs = this.#nowMs();
   }
 
-  /** Throws `divergence` while a live peer has different rows. */
   throwIfDiverged(): void {
     const [peer] = this.#divergedPeers;
     if (peer === undefined) return;
@@ -60,7 +59,7 @@ export class Divergence {
     );
   }
 
-  /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */
+  /** False if replicas have diverged, or rows were copied from a peer, since that base was taken. */
   allowsDeltaOnBaseFrom(baseTakenAtMs: number): boolean {
     // If the clock was set back, move the limit to the present. Otherwise no new base would count as later.
     if (isFutureDated(this.#needsBaseAfterMs, this.#nowMs())) this.#needsBaseAfterMs = this.#nowMs();

@@ -1,5 +1,6 @@
 /**
- * Implements `patina checkpoint share`, which gives a Unix group access to everything in a store's directory.
+ * Implements `patina checkpoint share`, which gives a Unix group access to a store's files and folders. It leaves
+ * hidden entries alone, and reports entries that it cannot safely share, such as symbolic links.
  *
  * Root runs the command while agents are writing, so another user could swap an entry for a symbolic link at any time.
  * The code therefore opens each entry without following links, and changes it through the descriptor. `chmod -R` would

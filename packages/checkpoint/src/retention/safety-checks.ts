@@ -1,7 +1,7 @@
 /**
  * A safety check before pruning. Members announce their checkpoints in the replicated database, so the object store's
- * listing can be compared with those announcements. If an announced checkpoint is missing, the listing cannot be
- * trusted, and nothing is deleted without `--force`.
+ * listing can be compared with those announcements. If an announced checkpoint is missing although it has not expired,
+ * the listing cannot be trusted, and nothing is deleted without `--force`.
  */
 import { partsOfId } from "../manifest/keys.js";
 import type { RetentionPolicy } from "./policy.js";

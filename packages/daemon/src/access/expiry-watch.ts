@@ -68,7 +68,6 @@ export class ExpiryWatch {
     this.#parts = parts;
   }
 
-  /** Notes that a request has used this credential. */
   noteUse(used: UsedCredential): void {
     if (this.#recentlyUsed.size < SEEN_MAX) this.#recentlyUsed.set(used.id, used);
   }
@@ -89,8 +88,8 @@ export class ExpiryWatch {
   }
 
   /**
-   * Runs one round: refreshes the warnings, writes new use records and deletes obsolete ones. Call it every few
-   * seconds.
+   * Runs one round. Call it every few seconds. It refreshes the warnings if that is due. If this agent is chosen as one
+   * of the round's `WRITERS`, it also writes new use records and deletes obsolete records.
    */
   async update(): Promise<void> {
     const { rules, liveMemberCount, commit } = this.#parts;

@@ -51,7 +51,7 @@ export class TombstoneCollector extends PurgeHistory {
   /** Where the current pass continues; undefined between passes. */
   #cursor: readonly [tbl: string, key: Uint8Array] | undefined;
 
-  /** `keptMax` is the number of tombstones above which the oldest unneeded ones are purged early. */
+  /** `keptMax` is the number of tombstones above which the oldest unneeded ones are purged sooner. */
   constructor(db: Database, keptMax: number) {
     super(db);
     this.#db = db;
@@ -70,7 +70,7 @@ export class TombstoneCollector extends PurgeHistory {
     this.#readAtOffset = db.prepare("SELECT 1 FROM _patina_tombstones LIMIT 1 OFFSET CAST(? AS INTEGER)");
   }
 
-  /** Whether a pass is running and is not paused. */
+  /** Whether `sweep` has work to do, because a pass has begun and is not paused. */
   get isDue(): boolean {
     return this.#cursor !== undefined && this.#versionsAtAllMembers.size > 0;
   }
@@ -130,8 +130,9 @@ export class TombstoneCollector extends PurgeHistory {
   /** Whether a tombstone must stay, however many there are. The main reason is that some member lacks the deletion. */
   #isNeeded(tbl: string, key: Uint8Array, deletedAt: Hlc, origin: bigint, version: bigint): boolean {
     if (deletedAt >= this.#alwaysKeepFrom) return true;
-    // A copy of a peer's snapshot stores rows early: their transactions count as received only when the copy ends. If
-    // an early row is deleted in between, its tombstone is the only sign that this replica ever had the row.
+    // While a peer's snapshot is being downloaded, its rows are "early": they are stored, but their transactions count
+    // as received only when the download ends. If an early row is deleted meanwhile, its tombstone is the only sign
+    // that this replica ever had the row.
     const { unheld: earlyRowIds } = this.#receivedHere;
     if (earlyRowIds.size > 0 && earlyRowIds.has(rowId(tbl, key))) return true;
     const latestVersionAtAllMembers = this.#versionsAtAllMembers.get(Number(origin)) ?? 0;

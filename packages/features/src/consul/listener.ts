@@ -50,10 +50,7 @@ function headerOf({ rawHeaders }: IncomingMessage, lowerCaseName: string): strin
   return at === -1 ? undefined : rawHeaders[at + 1];
 }
 
-/**
- * Authenticates a request, and returns a `AdmittedRequest`, which grants access for the duration of the request. The token may be
- * in the `Authorization` header, in `X-Consul-Token` or in `?token=`.
- */
+/** Authenticates a request. The token may be in the `Authorization` header, in `X-Consul-Token` or in `?token=`. */
 async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<AdmittedRequest> {
   const { incoming, outgoing } = c.env as { incoming: IncomingMessage; outgoing: ServerResponse };
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);

@@ -144,11 +144,11 @@ export class NamePublisher {
   /** Resolves an outdated name again in the background. A refresh does not keep the name's apps subscribed. */
   #refresh(name: PublishedName): void {
     const { view, nowMs } = this.#options;
-    // Drop a name that clients no longer query. The change "dropped" may never come, because clients of other protocols
-    // may keep the app in the view.
+    // Delete a name that DNS clients no longer query. The view may never drop the name's app, because clients of other
+    // protocols may still use the app.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#names.delete(name.key);
     try {
-      // `renewAndCheckLatest` reads the app again. It returns true if the snapshot is still valid in all columns that callers need.
+      // A snapshot is renewed, and stays the latest, if the app has changed only in columns that no caller needs.
       const isUnaffected =
         name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.renewAndCheckLatest(nowMs()));
       if (isUnaffected) return this.#dnsThread.markCurrentIfLatest(name);

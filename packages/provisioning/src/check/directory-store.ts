@@ -36,7 +36,10 @@ interface WriteFailure {
   readonly isAtTopLevel: boolean;
 }
 
-/** Runs the general checks, which apply to every kind of store and may throw, and then the write test. */
+/**
+ * Runs the general checks, which apply to every kind of store and may throw. The write test follows, unless it is
+ * unnecessary, or cannot be made as the agent's user.
+ */
 export async function checkDirectoryStore(
   directory: string,
   cluster: string,

@@ -54,7 +54,7 @@ export class PossibleReload {
     return !this.isOver && [...this.#awaitedItems].some(isMissing);
   }
 
-  /** Takes in the next poll: updates the count of calm polls, and then the set of awaited items. */
+  /** Updates the count of calm polls, and then the awaited items. `present` has all items that the new poll lists. */
   observe(poll: PollDifference, present: Items): void {
     const notReturned = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
     const hasAnyReturned = notReturned.size < this.#awaitedItems.size;

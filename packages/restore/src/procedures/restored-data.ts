@@ -42,7 +42,7 @@ export async function withCheckpointData<T>(
   running: readonly RunningAgent[],
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
-  const tempDirPrefix = prepareTempDirPrefix(); // Real restores use the same temporary location as test restores.
+  const tempDirPrefix = prepareTempDirPrefix();
   const objects = otherFleet === undefined ? fleetStore : readOnly(otherFleet, cluster);
   // If this callback returns, an older checkpoint replaces the damaged one. A rollback forbids that, so it throws.
   const onDamaged = ({ checkpoint, reason }: Damaged): void => {
@@ -60,7 +60,10 @@ export async function withCheckpointData<T>(
   });
 }
 
-/** Creates a temporary database with the user's global tables, and an index of the apps that the regions now run. */
+/**
+ * Creates a temporary database with the user's global tables, and an index of the apps that the regions now run. A dry
+ * run leaves the index empty.
+ */
 export async function withRebuiltIndex<T>(
   restore: RestoreCluster,
   fleetStore: ObjectStore,

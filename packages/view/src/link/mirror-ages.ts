@@ -33,7 +33,7 @@ export abstract class MirrorAges {
   /** The late apps and slow regions in the last response. */
   readonly #lags = new ReportedLags();
 
-  /** Records the lags from the response to a ping that was sent at `sentMs`. */
+  /** `sentMs` is when the ping was sent. */
   recordPingResponse(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);

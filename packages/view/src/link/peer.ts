@@ -15,7 +15,7 @@ export interface PeerEvents<Part> {
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
-/** An agent that its cluster no longer lists ranks between a healthy one (0 flaws) and one with a problem (1). */
+/** The `problemScore` of an agent that its cluster no longer lists: between a healthy agent (0) and a faulty one. */
 const UNLISTED_FLAWS = 0.5;
 
 /** `Part` is the type of one app's state. */
@@ -53,7 +53,7 @@ export class Peer<Part> {
   excluded: readonly string[] | undefined;
   /** The agent's cluster no longer lists it. */
   isUnlisted = false;
-  /** Since when the agent has had `problemScore`, or Infinity if it has none. */
+  /** Since when `problemScore` has been above 0, or Infinity while it is 0. */
   flawedSinceMs = Infinity;
 
   constructor(api: string) {
@@ -64,7 +64,7 @@ export class Peer<Part> {
     return this.#channel !== undefined;
   }
 
-  /** The number of problems that the agent has. A link prefers the agent with fewer. */
+  /** A link prefers the agent with the lower score. Each unreached region counts 1, and so does being stale. */
   get problemScore(): number {
     const reportedProblems = this.unreached + (this.isStale ? 1 : 0);
     if (reportedProblems) return reportedProblems;

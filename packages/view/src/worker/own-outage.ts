@@ -6,6 +6,8 @@
  *   the region is intact, but this worker reaches it on no port        `lost`
  *   most hosts seem to be down, and the routers list the survivors     `minority`
  *   most hosts seem to be down, and the survivors are unknown          `lost`
+ *
+ * The label `lost` applies only after `lostAfterMs`, and only while the worker reaches a router.
  */
 import { AS_MINORITY, type PlacedRegion } from "@patina/placement";
 import type { Clock } from "../clock.js";

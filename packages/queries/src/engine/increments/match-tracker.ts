@@ -1,7 +1,8 @@
 /**
  * A live query (a SQL subscription) remembers which rows it has joined, to find the results that a change affects. In
  * `tasks JOIN hosts`, the two tables are the _sources_, and "task 7 with host 2" is a _match_, stored as a string of
- * both keys. This class updates the matches after a write: `keysToReread` picks the rows, and `refreshAndListGroups` rereads each.
+ * both keys. This class updates the matches after a write: `keysToReread` picks the rows, and
+ * `refreshAndListGroups` rereads each row.
  */
 import type { TableKeys } from "../changed-keys.js";
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";

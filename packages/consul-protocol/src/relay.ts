@@ -10,7 +10,7 @@ export interface RelayedAnswer {
   readonly body: string;
 }
 
-/** Wraps a response. It keeps the headers that describe the content, and drops those of the connection. */
+/** Keeps the headers that describe the content, and drops those of the connection. */
 export async function toRelayedAnswer(response: Response): Promise<RelayedAnswer> {
   const headers = Object.fromEntries([...response.headers].filter(([name]) => /^(x-|content-type|vary)/.test(name)));
   return { status: response.status, headers, body: await response.text() };

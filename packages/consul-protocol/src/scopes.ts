@@ -31,9 +31,7 @@ export const SCOPES: Readonly<Record<"peer" | "group" | "namespace" | "partition
   },
 };
 
-/**
- * Returns each unsupported scope that a request selects. `part` names the parameter or header, for use in a message.
- */
+/** In the result, `part` names the parameter or header that selects the scope, for use in a message. */
 export function unsupportedScopesIn(request: HonoRequest): { readonly part: string; readonly why: string }[] {
   return Object.values(SCOPES).flatMap((scope) => {
     if (scope === SCOPES.namespace && request.path === "/v1/catalog/nodes") return []; // Nodes belong to no namespace.

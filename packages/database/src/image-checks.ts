@@ -1,14 +1,15 @@
 /**
  * Verifies the image of a downloaded checkpoint, which is a full copy of an agent's SQLite file, while `adoptImage`
- * restores it. `assertClusterAndDigest` is quick, and compares the cluster name and the digest (a fingerprint of all rows) that are
- * stored in the file. `assertRowsMatchDigest` is slow, because it hashes every row again. Both throw `checkpoint-damaged`.
+ * restores it. `assertClusterAndDigest` is quick, because it trusts the digest (a fingerprint of all rows) that is
+ * stored in the file. `assertRowsMatchDigest` is slow, because it hashes every row again. Both throw
+ * `checkpoint-damaged`.
  */
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { scrub } from "./check/scrub.js";
 import { type ImageFacts, readFacts } from "./files/image-facts.js";
 
-/** The parts of a checkpoint are numbered from the image. The files of later changes follow as 1, 2 and so on. */
+/** An error names the damaged part of a checkpoint: 0 is the image, and 1, 2 and so on are files of later changes. */
 const IMAGE_PART = 0;
 
 export function inImage<T>(imagePath: string, work: (image: Database) => T): T {

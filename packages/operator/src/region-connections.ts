@@ -1,5 +1,5 @@
 /**
- * Keeps one connection (`RegionConnection`) per region while a command repairs interrupted moves of machines between regions.
+ * Keeps one connection per region while a command repairs interrupted moves of machines between regions.
  * Each step of a repair is a compare-and-set, which must read and write at the same agent, so a single request cannot
  * simply fail over. If an agent fails, this class switches to another agent of its region, and reruns the whole work.
  */
@@ -23,7 +23,7 @@ export class RegionConnections {
 
   /**
    * Runs `work` with a connection to each named region. It is rerun if an agent fails, so it must begin by reading the
-   * current state. Throws the last error if the attempts run out.
+   * current state. Any other error, such as a rejected step, is thrown at once. So is the last attempt's error.
    */
   async runWithFailover<T>(
     names: readonly string[],

@@ -1,7 +1,8 @@
 /**
  * A region can automatically remove the hosts that stay away for too long. This file lists the candidates, each with
  * the start of its absence. A worker name such as `iad-2` may have been used by several hosts, and each host may have
- * had several node ids. A host is absent if this agent has lost contact with all its ids.
+ * had several node ids. A host is absent if this agent has lost contact with all its ids. An absent host is no
+ * candidate if its worker is drained, or if an operator has already removed the host.
  */
 import { absenceOf as storedRecordOf, type AbsentHost, removedNodes } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -28,7 +29,7 @@ export function absentHosts({ database }: HostAgent, workers: Workers, countFrom
       if (isRemovedByOperator) continue;
 
       const sinceMs = Math.max(countFromMs, ...lostContacts.map((it) => it.sinceMs));
-      // The region records a departure if the agent stopped cleanly, or if most members have lost contact with it.
+      // The region marks a node as departed (`isRecorded`) if it stopped cleanly, or most members have lost contact.
       const isDeparted = lostContacts.every(({ isRecorded }) => isRecorded);
       // The removal's progress is stored as the same record under each id. If any id lacks it, the host has no record.
       const records = nodes.map((node) => storedRecordOf(adminState, node));

@@ -2,8 +2,9 @@
  * Counts a region's machines by health for `patina status`, in small steps, so that the count never blocks lookups.
  *
  * It begins with a "round" over all apps. After that, it recounts only the apps that have changed, or whose workers
- * have. For example, when `iad-2` dies, `queueRecountOfWorkers` queues the worker, the next `findAppsToRecount` looks up its apps, and calls
- * of `countNextPage` recount them page by page. If too many changes are waiting, a new round is scheduled instead.
+ * have. For example, when `iad-2` dies, `queueRecountOfWorkers` queues the worker, and the next `findAppsToRecount`
+ * looks up its apps. Calls of `countNextPage` then recount those apps. If too many changes are waiting, a new round is
+ * scheduled instead.
  */
 import type { Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -24,7 +25,7 @@ import type { HealthTally } from "./health-tally.js";
  * A result still counts as complete with this many apps waiting for a recount, because a busy region always has a few.
  */
 const LAGGING_APPS_MAX = 100;
-/** The number of rows that one step counts. */
+/** The number of rows that one call of `countNextPage` counts. */
 const PAGE_ROWS = 100;
 /** With more changed apps or workers waiting, all apps are counted again instead. */
 const WAITING_MAX = { apps: 50_000, workers: 1000 };
@@ -76,7 +77,7 @@ export class Census {
     this.#isRoundDue = true;
   }
 
-  /** Finds the apps that must be counted again. Call it every second. */
+  /** Begins a round if one is due, and queues the apps of the changed workers. Call it every second. */
   findAppsToRecount(): void {
     if (this.#isRoundDue && !this.#isInRound) void this.#beginRound();
     if (this.#changedWorkers.size > 0)
@@ -103,7 +104,7 @@ export class Census {
     this.#isListing = false;
   }
 
-  /** Counts one page. Returns false if there is nothing to count. */
+  /** Returns false if there is nothing to count. */
   countNextPage(): boolean {
     return this.#steps.next().value === "counted-page";
   }

@@ -25,9 +25,11 @@ export function dueNameWrites(context: NameContext): RowWrite[] {
   // The records' times decide which host is the newer. Use a time after the replica's latest write (`highWater`), in
   // case this host's clock is behind.
   const nowMs = Math.max(Math.floor(safeWallMsOf(daemon.now())), hlcToMs(database.highWater()) + 1);
+  // Step 1. The list is empty while the agent still has to catch up with its region.
   const writes = nameWrites(daemon, workers, name, nowMs);
   if (writes !== "already-recorded") return writes;
 
+  // Step 2.
   const hosts = database.workerRows.hosts(name);
   if (hosts.length === 1) return []; // No other host has had the name.
   // A removed host never takes over, or two removed hosts would take the name from each other for ever.

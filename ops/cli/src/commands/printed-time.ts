@@ -108,7 +108,10 @@ function assignWord(word: string, parts: Parts, localZone: string): boolean {
   return WEEKDAYS.some(isNamed) && set("weekday", WEEKDAYS.findIndex(isNamed));
 }
 
-/** Returns the date, "" if the text has no date, or undefined if the date is incomplete. */
+/**
+ * Returns the date, `today`, `yesterday`, or "" if the text has no date. A missing day means the first of the month.
+ * Returns undefined if a date lacks its year or month, or is combined with `today` or `yesterday`.
+ */
 function formatDate(typed: string, { year, month, day, weekday, relativeDay }: Parts): string | undefined {
   const hasCalendarPart = [year, month, day, weekday].some((part) => part !== undefined);
   if (!hasCalendarPart) return relativeDay ?? "";

@@ -10,7 +10,7 @@ import { type Cluster, nodeAt } from "./discover-cluster.js";
 
 /**
  * Adds each unheard member to `up` if some address responds with its node id, or to `down` if its remembered address
- * does not respond. Any other member is left out with a warning.
+ * does not respond. If neither applies, the member is left out with a warning.
  */
 export async function locateMissingMembers(
   cluster: Cluster,

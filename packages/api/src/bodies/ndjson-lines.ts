@@ -18,7 +18,7 @@ const LINE_FEED = 0x0a;
  * and `c⏎d` give the lines `a`, `bc` and `d`.
  *
  * A line that is too long is dropped and passed to `onTooLong` as a `row-too-large` error, after the lines before it
- * were yielded. By default this ends the stream.
+ * were yielded. The default `onTooLong` throws the error. If the callback returns, reading goes on with the next line.
  */
 export async function* linesOf(
   chunks: AsyncIterable<Uint8Array>,

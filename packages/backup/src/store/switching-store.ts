@@ -33,7 +33,6 @@ export class SwitchingStore implements CheckpointStore {
     this.#currentStore = next;
   }
 
-  /** Resolves when all writes that are in progress have finished. */
   async waitForPendingWrites(): Promise<void> {
     await Promise.allSettled(this.#writes);
   }
@@ -78,8 +77,8 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   /**
-   * Throws if the store was switched in the middle of a checkpoint. The manifest would then be in the new store, but
-   * its chunks only in the old store, because a move copies only finished checkpoints.
+   * Throws if the store was switched between a checkpoint's last chunk and its manifest. The manifest would then be in
+   * the new store, but its chunks only in the old store, because a move copies only finished checkpoints.
    */
   #refuseSplitCheckpoint(): void {
     const uploadedTo = this.#uploadedTo ?? this.url;

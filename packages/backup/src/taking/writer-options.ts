@@ -24,8 +24,8 @@ export interface CheckpointWriterOptions {
   /** How often a delta is taken while nothing changes. */
   readonly heartbeatMs: number;
   /**
-   * Guards against replicas that have the same transactions but different rows. `refuse` throws while that is so, and
-   * `isSound` says whether a base is recent enough to be unaffected.
+   * Guards against replicas that have the same transactions but different rows. No checkpoint may be taken while that
+   * lasts, and afterwards deltas need a new base.
    */
   readonly divergence: Pick<Divergence, "throwIfDiverged" | "allowsDeltaOnBaseFrom">;
   /** Awaited before each checkpoint. */

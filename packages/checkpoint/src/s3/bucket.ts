@@ -2,8 +2,8 @@
  * Sends the S3 requests of `S3ObjectStore` to one bucket, and validates each response.
  *
  * Bodies are buffers rather than streams, so that every request can be retried. Each PUT carries Content-MD5, which
- * every server checks, and the response must name the same digest. Each GET is compared with the digest that the server
- * names.
+ * every server checks, and the data of each PUT and GET is compared with the response's ETag, provided that the ETag is
+ * an MD5 digest.
  *
  * An operation that needs several requests retries each of them separately. A server may close its connection after any
  * response, so restarting the whole operation could run into a closed connection at the same step every time.
@@ -62,9 +62,9 @@ export class S3Bucket {
   readonly #storeLocation: S3Location;
   readonly #limits: S3Limits;
 
-  constructor(client: S3Client, place: S3Location, limits: S3Limits) {
+  constructor(client: S3Client, storeLocation: S3Location, limits: S3Limits) {
     this.#client = client;
-    this.#storeLocation = place;
+    this.#storeLocation = storeLocation;
     this.#limits = limits;
   }
 
@@ -83,7 +83,7 @@ export class S3Bucket {
     return mayBeOurs && Buffer.compare(stored.bytes, bytes) === 0 ? "created" : "exists";
   }
 
-  /** Like `put`, but does not find out who created an existing object. */
+  /** Like `put`, but returns `unsure` instead of finding out who created an existing object. */
   async write(key: string, bytes: Uint8Array, send: Send, writeId?: string): Promise<Written> {
     const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     const hash = createHash("md5");

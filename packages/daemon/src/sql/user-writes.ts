@@ -1,9 +1,9 @@
 /**
  * Runs users' SQL transactions under a deadline and a memory limit, although the main thread cannot interrupt SQLite.
  *
- * A _countable_ transaction is simple enough for the database to count the rows that it visits. It runs in the main
- * thread, and shares a commit with other writes. Any other transaction, or one that turns out to be too costly, gets a
- * trial run (a _rehearsal_) in a child process that can be killed:
+ * A transaction runs in the main thread, and shares a commit with other writes, if it is so simple that the database
+ * can count the rows that it visits. Any other transaction, or one that turns out to be too costly, gets a trial run in
+ * a child process that can be killed. This file calls that a _rehearsal_:
  *
  * 1. It waits for the previous rehearsal, and then all other writes are paused.
  * 2. The child process runs the statements, records the changed rows, and rolls back.
@@ -29,7 +29,7 @@ export class UserWrites {
   readonly #runMs: number;
   /** The monotonic time at which the rest after a long rehearsal ends. */
   #nextRehearsalMs = 0;
-  /** Tells the database when the countable transactions of one commit have blocked the main thread for too long. */
+  /** Tells the database when the simple transactions of one commit have blocked the main thread for too long. */
   readonly #isCommitLate = commitDeadline();
   /**
    * The previous rehearsal, for which the next one waits. The pool's queue is not enough, because a killed process

@@ -20,7 +20,7 @@ export class TableStatements {
   readonly isWrittenBy: SharedStatement;
   /** Takes the key, the values and the clock. */
   readonly upsert: SharedStatement;
-  /** Takes the clock and the key. */
+  /** Sets only a row's clock. Takes the clock and the key. */
   readonly stamp: SharedStatement;
   /** Takes the key. */
   readonly delete: SharedStatement;

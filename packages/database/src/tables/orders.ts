@@ -1,7 +1,7 @@
 /**
- * Keeps administrative state, such as the drain or the removal of a worker. Each entry is called an order, and
- * cancelling it is called lifting. Orders are rows of a replicated table, so any agent can accept one, even for a
- * worker that is down. The active orders are cached in memory.
+ * Keeps administrative state, such as the drain or the removal of a worker. Each entry is called an order, and is
+ * active until it is cancelled. Orders are rows of a replicated table, so any agent can accept one, even for a worker
+ * that is down. The active orders are cached in memory.
  */
 import type { RowWrite } from "@patina/base";
 import type { OrderDetails, OrderKind, Orders } from "@patina/endpoints";
@@ -13,8 +13,8 @@ import { parseSystemTable } from "./schema.js";
 import type { TableSchema } from "./table-schema.js";
 
 /**
- * A system table, which users cannot write to. A lifted order keeps its row with `active = 0`, and `at` makes each
- * write differ from the previous one. Lifting therefore always produces a change, even at an agent that has not
+ * A system table, which users cannot write to. A cancelled order keeps its row with `active = 0`, and `at` makes each
+ * write differ from the previous one. Cancelling therefore always produces a change, even at an agent that has not
  * received the order yet.
  */
 export const ORDERS_TABLE: TableSchema = parseSystemTable(
@@ -54,7 +54,7 @@ export class WorkerOrders {
       });
   }
 
-  /** The orders in force, by worker. */
+  /** The active orders, by worker. */
   all(): ReadonlyMap<string, Orders> {
     return this.#byWorker;
   }
@@ -64,13 +64,12 @@ export class WorkerOrders {
     return this.#byWorker.get(worker) ?? {};
   }
 
-  /** Returns the write that puts an order into force. */
+  /** Returns the write that makes an order active. */
   buildWrite<Kind extends OrderKind>(worker: string, kind: Kind, atMs: number, details: OrderDetails[Kind]): RowWrite {
     const detail = detailsOf(kind)?.encode(details) ?? "";
     return { table: ORDERS.table, values: { worker, kind, active: 1n, detail, at: BigInt(Math.floor(atMs)) } };
   }
 
-  /** Returns the write that cancels an order. */
   buildCancellation(worker: string, kind: OrderKind, atMs: number): RowWrite {
     return { table: ORDERS.table, values: { worker, kind, active: 0n, detail: "", at: BigInt(Math.floor(atMs)) } };
   }

@@ -1,7 +1,7 @@
 /**
- * Validates and converts the values in a user's write according to their columns' types, using `convertToColumnType`. This must
- * happen before SQLite's own conversion, after which a trigger could no longer tell 007 from 7. Objects are converted
- * directly, and SQL statements are rewritten to pass each stored value through a function:
+ * Validates and converts the values in a user's write according to their columns' types. This must happen before
+ * SQLite's own conversion, after which a trigger could no longer tell 007 from 7. Rows that are sent as objects are
+ * converted directly. SQL statements are rewritten to pass each value that SQLite could alter through a function:
  *
  *   UPDATE t SET n = ?   →   UPDATE t SET n = _patina_value(0, ?)
  */
@@ -13,7 +13,10 @@ import { convertToColumnType, type TypedColumn } from "../tables/column-value.js
 import type { Table } from "../tables/layout.js";
 import { columnUnknown } from "./object.js";
 
-/** Converts an object's values. Throws `bad-request` for an invalid value, and `sql-error` for an unknown column. */
+/**
+ * Converts an object's values. Throws `sql-error` for an unknown column. An invalid value throws `bad-request`, except
+ * in a deletion.
+ */
 export function typedRow(write: RowWrite, table: Table): RowWrite {
   const values = Object.create(null) as Record<string, SqlValue>;
   for (const [name, value] of Object.entries(write.values)) {

@@ -39,7 +39,7 @@ interface HealthCount {
 export class FleetApps {
   readonly #source: FleetAppsParts;
   readonly #regionLists: UnhealthyAppLists;
-  /** Caches the last count. Its `refresh` counts again, at most once per `COUNT_EVERY_MS`. */
+  /** Caches the last count. Its `refreshIfDue` counts again, at most once per `COUNT_EVERY_MS`. */
   readonly #latestCount = new CachedRequest(async () => this.#count(), COUNT_EVERY_MS);
 
   constructor(parts: FleetAppsParts) {
@@ -47,9 +47,7 @@ export class FleetApps {
     this.#regionLists = new UnhealthyAppLists(parts);
   }
 
-  /**
-   * Returns the totals of unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a new count.
-   */
+  /** If a recent count exists, this waits at most `patienceMs` for a new count. */
   async countUnhealthy(patienceMs: number): Promise<UnhealthyApps> {
     return (await this.#recentCount(patienceMs)).hurt;
   }

@@ -41,6 +41,7 @@ export async function conflictOnHost(bundle: JoinBundle, { etc, data }: Director
     ? readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? [])
     : [];
   const runningClusters = installedClusters.filter((it) => isAgentRunning(nodeDir(it)));
+  // If this cluster's agent is running, the bundle updates it. It must name the same node, and a usable DNS address.
   if (runningClusters.includes(cluster))
     return nodeIdConflict(bundle, nodeDir(cluster)) ?? (await dnsAddressConflict(bundle, etc));
   // Look for a running agent of the other tier: a worker if the bundle is a router's, and otherwise a router.

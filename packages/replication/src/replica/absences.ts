@@ -34,6 +34,7 @@ export class Absences {
 
   /** Starts timing the nodes that have gone down, and forgets the nodes that no longer are down. */
   updateDown(down: ReadonlySet<NodeId>, live: Iterable<NodeId>, { monotonicMs }: Now): void {
+    // `live` covers a node that was down at this agent's last stop and is back, so that its saved downtime is cleared.
     for (const node of [...live, ...this.#downSince.keys()]) {
       if (down.has(node)) continue;
       this.#downSince.delete(node);

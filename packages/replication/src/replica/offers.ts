@@ -50,6 +50,7 @@ export class Offers {
   overdue({ monotonicMs }: Now): Overdue | undefined {
     // The map is in order of insertion, so the oldest offer comes first.
     for (const origin of this.#offers.keys()) {
+      // If the offer has just been dropped, the defaults give a duration of 0, so the origin is skipped.
       const { firstMs = 0, lastMs = 0 } = this.#pendingOffer(origin, monotonicMs) ?? {};
       if (lastMs - firstMs >= OVERDUE_AFTER_MS) return { origin, forMs: lastMs - firstMs };
     }

@@ -26,9 +26,9 @@ interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
 /**
  * Opens the cluster's store. `patience` selects the request timeouts. Pass `change` if the command modifies the store.
  *
- * Throws `config-invalid` if the fleet has no store. With `change`, throws `store-differs` if the agents use another
- * store, and `store-foreign` if another fleet owns this store. If the fleet has moved away from the store, the first
- * request throws `object-store-moved`.
+ * Throws `config-invalid` if the fleet has no store. With `change`, throws `store-foreign` if another fleet owns this
+ * store. A restore that is not a dry run also throws `store-differs` if the agents use another store. If the fleet has
+ * moved away from the store, the first request throws `object-store-moved`.
  */
 export async function openFleetStore(
   fleet: Fleet,

@@ -1,6 +1,6 @@
 /**
  * An operator's restore downloads a backup (checkpoint), and adjusts it, for example to keep today's tokens. The result
- * is the "opening", the database from which all agents will start. This file uploads it as a new checkpoint.
+ * is the initial database, from which all agents will start. This file uploads it as a new checkpoint.
  *
  * If possible, only the changes from the downloaded checkpoint (`parent`) are uploaded, as a "delta". Otherwise, the
  * whole database is uploaded, as a "base".
@@ -17,9 +17,9 @@ import {
 import { takeDelta, convertToImage } from "@patina/database";
 import type { InitialDatabase } from "./opening.js";
 
-export async function uploadInitialDatabase(objects: ObjectStore, opening: InitialDatabase): Promise<Manifest> {
-  const { origin, atMs } = opening;
-  const { path, image, ...levelAndParent } = tryDelta(opening) ?? asBase(opening);
+export async function uploadInitialDatabase(objects: ObjectStore, initial: InitialDatabase): Promise<Manifest> {
+  const { origin, atMs } = initial;
+  const { path, image, ...levelAndParent } = tryDelta(initial) ?? asBase(initial);
   // A checkpoint names the agent that took it. Here that is the restore, under the id (`origin`) of its own writes.
   const taker = { node: originNode(origin), origin, version: "restore" };
   // With this special generation number, the checkpoint has no effect until the restore is committed.
@@ -30,7 +30,7 @@ export async function uploadInitialDatabase(objects: ObjectStore, opening: Initi
   return takeCheckpoint({ objects, cluster: image.cluster, path, facts });
 }
 
-/** Writes a delta file, and describes it. Returns undefined if the opening needs a base. */
+/** Writes a delta file, and describes it. Returns undefined if a base is needed. */
 function tryDelta({ database, branches, parent, isRestamped }: InitialDatabase) {
   // A delta has only the transactions that the parent lacks. Rows can also change outside any such transaction, if the
   // restore has merged several chains of checkpoints (`branches`), or lowered future timestamps (`isRestamped`).

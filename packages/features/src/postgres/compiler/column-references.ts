@@ -30,7 +30,7 @@ export function compileColumn({ table, name }: Extract<Expression, { kind: "colu
   throw noSuchColumn(name);
 }
 
-/** Repeats the aliased expression. `rejectIfRandom` rejects `random()`, whose copy would give another value. */
+/** Repeats the aliased expression. It must not contain `random()`, whose copy would give another value. */
 function expandAlias(expression: Expression, scope: Scope): TypedSql {
   // Hide the select list, so that an alias cannot refer to itself.
   const value = compile(expression, { ...scope, items: [] });

@@ -87,7 +87,8 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "sto
 
 /**
  * Returns the expression that reads a column, with its type. Text that is marked `loose` may be mixed with numbers, as
- * in `port > 80`, which SQLite allows and PostgreSQL does not.
+ * in `port > 80`, which SQLite allows and PostgreSQL does not. The mark says whether the text comes from a stored
+ * `column` or from a JSON `member`.
  */
 function columnValue(column: Omit<Column, "name">, rawSql: string, isStored: boolean): TypedSql {
   const { needsCast = false, ...typeInfo } = column;
@@ -132,8 +133,8 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
     return aliased({ ...table, sql: `${table.sql}(${argumentsSql})` }, alias, scope, "stored");
   }
 
-  // Any other function is a scalar one, and becomes a table with a single row. `preventInliningIfRandom` keeps SQLite from evaluating
-  // a function such as `random()` again wherever the column is used.
+  // Any other function is a scalar one, and becomes a table with a single row. If SQLite inlined that table, it would
+  // evaluate a function such as `random()` again wherever the column is used.
   const { sql, type } = withDefaultType(compile(call, scope));
   return oneColumnTable(`(${preventInliningIfRandom(`SELECT ${sql} AS value`)})`, type);
 }

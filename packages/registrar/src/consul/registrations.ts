@@ -24,10 +24,7 @@ interface Additions {
   readonly maintenance: readonly (readonly [string, string])[];
 }
 
-/**
- * Each file is written before its state in memory changes, and a failed write throws. Some methods write both files. If
- * only the second write fails, the first stays in effect.
- */
+/** Each change is written to disk first. If that fails, the method throws, and the change has no effect. */
 export class Registrations {
   readonly #servicesFile: StateFile<readonly (Service & Reported)[]>;
   readonly #additionsFile: StateFile<Additions>;
@@ -61,26 +58,29 @@ export class Registrations {
     const takeoverWarnings = service.checks.flatMap(({ id }) =>
       takeoverWarningsFor(this.#additions.checks, { id, serviceId: service.id }).map((text) => `check ${id}: ${text}`),
     );
-    this.#setServices([...others, { ...service, unfollowed: [...(service.unfollowed ?? []), ...takeoverWarnings] }]);
+    const added = { ...service, unfollowed: [...(service.unfollowed ?? []), ...takeoverWarnings] };
     // Even without `replacesChecks`, a separate check is replaced if one of the service's new checks has its id.
     const isReplaced = ({ serviceId, check }: SeparateCheck): boolean =>
       (replacesChecks && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
-    this.#updateAdditions({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
+    this.#save([...others, added], { checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
   }
 
   /** Removes a service with its checks and maintenance mode. Returns false if the id is unknown. */
   deregister(id: string): boolean {
     if (!this.#services.some((it) => it.id === id)) return false;
-    this.#setServices(this.#services.filter((it) => it.id !== id));
+    const others = this.#services.filter((it) => it.id !== id);
     const { checks, maintenance } = this.#additions;
-    this.#updateAdditions({
+    this.#save(others, {
       checks: checks.filter(({ serviceId }) => serviceId !== id),
       maintenance: maintenance.filter(([other]) => other !== id),
     });
     return true;
   }
 
-  /** Adds a separate check, which replaces any check with the same id. */
+  /**
+   * Adds a separate check, which replaces any check with the same id. Adding and removing are saved as two changes, in
+   * that order, so that a crash in between cannot leave a service unchecked.
+   */
   registerCheck(added: SeparateCheck & Reported): void {
     const others = this.#additions.checks.filter(({ check }) => check.id !== added.check.id);
     if (others.length >= SEPARATE_CHECKS_MAX)
@@ -92,17 +92,19 @@ export class Registrations {
       id: added.check.id,
       serviceId: added.serviceId,
     });
-    this.#updateAdditions({
+    this.#save(this.#services, {
       checks: [...others, { ...added, unfollowed: [...(added.unfollowed ?? []), ...takeoverWarnings] }],
     });
-    this.#dropCheckInService(added.check.id);
+    this.#save(this.#servicesWithoutCheck(added.check.id), {});
   }
 
   /** Removes a check, whether it is separate or inside a service. Returns false if the id is unknown. */
   deregisterCheck(id: string): boolean {
     const { checks } = this.#additions;
-    this.#updateAdditions({ checks: checks.filter(({ check }) => check.id !== id) });
-    return this.#dropCheckInService(id) || this.#additions.checks.length < checks.length;
+    const isInService = this.#services.some((service) => service.checks.some((check) => check.id === id));
+    const isSeparate = checks.some(({ check }) => check.id === id);
+    this.#save(this.#servicesWithoutCheck(id), { checks: checks.filter(({ check }) => check.id !== id) });
+    return isInService || isSeparate;
   }
 
   /**
@@ -113,24 +115,27 @@ export class Registrations {
     const reasons = new Map(this.#additions.maintenance);
     if (reason === undefined) reasons.delete(id);
     else reasons.set(id, reasons.get(id) ?? reason);
-    this.#updateAdditions({ maintenance: [...reasons] });
+    this.#save(this.#services, { maintenance: [...reasons] });
   }
 
-  /** Removes the check with this id from the services that contain it. Returns false if none does. */
-  #dropCheckInService(id: string): boolean {
-    if (!this.#services.some(({ checks }) => checks.some((it) => it.id === id))) return false;
-    this.#setServices(this.#services.map((it) => ({ ...it, checks: it.checks.filter((check) => check.id !== id) })));
-    return true;
+  /** Returns the current list itself if no service contains the check. */
+  #servicesWithoutCheck(id: string): readonly (Service & Reported)[] {
+    if (!this.#services.some(({ checks }) => checks.some((it) => it.id === id))) return this.#services;
+    return this.#services.map((it) => ({ ...it, checks: it.checks.filter((check) => check.id !== id) }));
   }
 
-  #setServices(services: readonly (Service & Reported)[]): void {
-    this.#servicesFile.write(services);
-    this.#services = services;
-  }
-
-  #updateAdditions(changed: Partial<Additions>): void {
+  /** Writes both files. If the second write fails, the first is reverted, so that the client can simply retry. */
+  #save(services: readonly (Service & Reported)[], changed: Partial<Additions>): void {
     const additions = { ...this.#additions, ...changed };
-    this.#additionsFile.write(additions);
+    const haveServicesChanged = services !== this.#services;
+    if (haveServicesChanged) this.#servicesFile.write(services);
+    try {
+      this.#additionsFile.write(additions);
+    } catch (thrown) {
+      if (haveServicesChanged) this.#servicesFile.write(this.#services);
+      throw thrown;
+    }
+    this.#services = services;
     this.#additions = additions;
   }
 }

@@ -21,6 +21,7 @@ test.each<[string, Statement["params"], unknown]>([
   ["SELECT ?, ?1, ?", ["a", "b"], ["a", "a", "b"]],
   ["SELECT ?3, ?", ["a", "b", "c", "d"], ["c", "d"]],
   ["SELECT :x, $y, @z, :x", ["a", "b", "c"], ["a", "b", "c", "a"]],
+  ["SELECT :x, ?1", ["a"], ["a", "a"]],
   ["SELECT ':x ?1', ?", ["a"], [":x ?1", "a"]],
   ["SELECT :x, $y", { x: "a", y: "b" }, ["a", "b"]],
   ["SELECT ?1", { "1": "a" }, ["a"]],

@@ -32,7 +32,8 @@ export function numberParameters(tokens: readonly Token[]): Parameters {
     else if (text === "?") number = count + 1;
     else number = numberByText.get(text) ?? count + 1;
     if (text !== "?") numberByText.set(text, number);
-    names.set(number, text === "?" ? undefined : text.slice(1));
+    // A parameter keeps its first name. In `SELECT :x, ?1`, both refer to parameter 1, which SQLite calls `x`.
+    if (names.get(number) === undefined) names.set(number, text === "?" ? undefined : text.slice(1));
     numberOf.set(token, number);
     count = Math.max(count, number);
   }

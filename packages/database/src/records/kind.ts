@@ -14,7 +14,7 @@ export type RestorePolicy =
   /** The record is kept only if its node is running during the restore. */
   | "if-running"
   | "deleted"
-  /** The record keeps its current value, taken from the latest replica of the generation that is being replaced. */
+  /** The record keeps its value from just before the restore. A token that any replica has deleted stays deleted. */
   | "present"
   /** The record is kept if any replica has it, because a revoked host's replica may lack the host's own revocation. */
   | "in-any-copy";

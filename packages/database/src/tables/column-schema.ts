@@ -100,6 +100,8 @@ function evaluateDefault(
 ): SqlValue {
   if (written === null) return null;
   // SQLite takes a default in double quotes for text, and existing schemas rely on that.
+  // Unlike SQLite, this keeps both quotes in `"a""b"`. Encoded rows omit defaults, so a correction would change the
+  // hashes of stored rows.
   const literal = written.startsWith('"') ? `'${written.slice(1, -1).replaceAll("'", "''")}'` : written;
   const tokens = tokenize(literal);
   const usesCurrentTime = tokens.some((token) => isWord(token, "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME"));

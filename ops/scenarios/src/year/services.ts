@@ -66,7 +66,11 @@ export class Services {
     server.launch();
     const answers = async (): Promise<boolean> => succeeds(fetch(`http://${worker.ip}:${SERVED_PORT}`));
     await until(() => `${server.name} answers: ${server.lastWords()}`, answers, WITHIN_MS);
+    // A former host with this name may have left the same row, so the row alone does not show that the registrar runs.
+    const logLength = registrar.log().length;
     registrar.launch();
+    const hasStarted = (): boolean => registrar.log().includes("registering for", logLength);
+    await until(() => `${registrar.name} starts: ${registrar.lastWords()}`, hasStarted, WITHIN_MS);
     const sql = "SELECT 1 FROM machines WHERE app = ? AND worker = ? AND state = 'started'";
     const isRegistered = async (): Promise<boolean> =>
       worker.client.query([sql, [SERVED_APP, worker.name]]).then(

@@ -65,6 +65,8 @@ export class Observer {
   #stopBystander: (() => Promise<void>) | undefined;
   #findings = new Findings();
   #isStopping = false;
+  /** How many calls of `untilRight` are waiting. Only they need answers to be judged without any lag. */
+  #waitingCalls = 0;
 
   private constructor(fleet: Fleet, options: ObserverOptions, tokens: ReadonlyMap<string, string>) {
     this.#fleet = fleet;
@@ -120,7 +122,9 @@ export class Observer {
         return isRight(latest.verdict) ? [] : [`${question}: ${JSON.stringify(latest.verdict)}`];
       });
     const areRight = (): boolean => this.#latest.size > 0 && wrong().length === 0;
-    const tookMs = await until(() => ["all answers are right", ...wrong()].join("\n  "), areRight, withinMs);
+    const describe = (): string => ["all answers are right", ...wrong()].join("\n  ");
+    this.#waitingCalls++;
+    const tookMs = await until(describe, areRight, withinMs).finally(() => this.#waitingCalls--);
     this.#silenced.clear();
     return tookMs;
   }
@@ -172,7 +176,7 @@ export class Observer {
       const toMs = performance.now();
       // Once the bystander changes all the time, some of its answers always lag.
       const isChanging = isBystander(app) && this.#stopBystander !== undefined;
-      this.#latest.set(question, { askedMs, verdict: isChanging ? withLag : exact });
+      this.#latest.set(question, exact && { askedMs, verdict: isChanging ? withLag : exact });
       this.#findings.add(subject, withLag, { fromMs, toMs });
       this.#options.onAnswer(subject, withLag, askedMs);
       fromMs = toMs;
@@ -185,7 +189,7 @@ export class Observer {
     { host, probe }: { readonly host: Host; readonly probe: Probe },
     lives: () => readonly Life[],
     everListed: Set<string>,
-  ): Promise<Record<"exact" | "withLag", Verdict>> {
+  ): Promise<{ readonly exact: Verdict | undefined; readonly withLag: Verdict }> {
     const askedMs = performance.now();
     try {
       const running = lives().filter(({ endedMs }) => endedMs === Infinity);
@@ -198,7 +202,8 @@ export class Observer {
         asked.toMs - sinceMs > LOST_AFTER_MS ? region : [],
       );
       const lagMs = this.#options.lagMs + (answer.cachedMs ?? 0);
-      return { exact: judge(answer, truth, asked, 0), withLag: judge(answer, { ...truth, lost }, asked, lagMs) };
+      const exact = this.#waitingCalls > 0 ? judge(answer, truth, asked, 0) : undefined;
+      return { exact, withLag: judge(answer, { ...truth, lost }, asked, lagMs) };
     } catch (thrown) {
       const silent = { dead: [], missing: [], error: messageOf(thrown) };
       return { exact: silent, withLag: silent };

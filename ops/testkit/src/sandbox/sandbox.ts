@@ -44,7 +44,8 @@ export async function runInSandbox(program: string, args: readonly string[], isK
   const dir = mkdtempSync(join(tmpdir(), "patina-scenario-"));
   const [command, ...rest] = sandboxed(process.execPath, program, ...args, dir);
   // The child ends when this pipe closes, which happens however this process ends.
-  const child = spawn(command, rest, { stdio: ["pipe", "inherit", "inherit"] });
+  // It gets a session of its own, so that it can change its session's priority without affecting the caller.
+  const child = spawn(command, rest, { stdio: ["pipe", "inherit", "inherit"], detached: true });
   const interrupt = (): void => void child.kill("SIGKILL"); // Everything in the sandbox ends with the child.
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, interrupt);
   try {

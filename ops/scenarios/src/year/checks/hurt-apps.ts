@@ -54,9 +54,9 @@ export class HurtApps {
       findings.some((it) => it.count > namesIn(it).length && namesIn(it).every((name) => name < app));
     for (const app of this.#hurtAt(fromMs)) {
       this.judged++;
-      const said = findings.map(({ text }) => text).join("; ") || "no app";
+      const said = clusters.flatMap((it) => it.findings.map(({ text }) => text)).join("; ") || "nothing";
       if (!named.includes(app) && !mayBeCounted(app))
-        verdicts.fail("hurt-apps", `status does not name ${app}, which is hurt. It names: ${said}`);
+        verdicts.fail("hurt-apps", `status does not name ${app}, which is hurt. It reports: ${said}`);
     }
   }
 

@@ -25,6 +25,17 @@ test("regions are loading until their first answer", () => {
   expect([loadingAtFirst, catalog.regions("loading")]).toEqual([["iad", "fra"], []]);
 });
 
+test("a new router gives a slow region five seconds to respond, but does not wait for one that refuses", async () => {
+  fleet.set("frozen", "fra-1");
+  fleet.set("down", "iad-1", "iad-2");
+  const fresh = new Catalog({ clock: fleet.clock, rules, keepMs: Infinity, machinesMax: 4 });
+  fleet.addRouter().links.onRegion((region, link) => fresh.setRegion(region, link));
+  await fleet.clock.run(4000);
+  expect([fresh.regions("loading"), fresh.regions("unknown")]).toEqual([["fra"], ["iad"]]);
+  await fleet.clock.run(2000);
+  expect(fresh.regions("unknown")).toEqual(["iad", "fra"]);
+});
+
 test("a caller can wait until a change has arrived, and gives up on a region that is down", async () => {
   const counts: number[] = [];
   fleet.set("down", "fra-1");

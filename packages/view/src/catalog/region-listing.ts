@@ -18,6 +18,12 @@ import { OversizeBackoff } from "./oversize-backoff.js";
  */
 export type RegionStatus = "loading" | "known" | "unknown" | "lost";
 
+/**
+ * How long a region may take to respond for the first time. Connecting to a distant region can outlast a request's
+ * timeout, and a router that has just started would then serve lists without that region's machines.
+ */
+const FIRST_RESPONSE_WITHIN_MS = 5000;
+
 export class RegionListing {
   readonly #link: RegionLink;
   readonly #addedMs: number;
@@ -69,9 +75,14 @@ export class RegionListing {
       this.#setStatus("lost");
     } else if (hasEveryApp) {
       this.#setStatus("known");
-    } else {
+    } else if (!this.#isStillConnecting(nowMs)) {
       this.#updateDuringLoad();
     }
+  }
+
+  #isStillConnecting(nowMs: number): boolean {
+    const hasNeverResponded = this.#link.mirror.currentAtMs === -Infinity;
+    return hasNeverResponded && this.#link.isTimingOut && nowMs - this.#addedMs < FIRST_RESPONSE_WITHIN_MS;
   }
 
   /** Restarts the subscription, which clears `mirror.isWhole`. A lost region must resend every app to be `known`. */

@@ -39,6 +39,19 @@ export interface Logged {
 const children = new Set<ChildProcess>();
 process.once("exit", () => children.forEach((child) => child.kill("SIGKILL")));
 
+/** Runs a command in a new process group. Node can create one only together with a new session. */
+const IN_NEW_GROUP = ["perl", "-e", "setpgrp; exec @ARGV or die $!", "--"];
+let doHostsShareSession = false;
+
+/**
+ * Starts all further programs of hosts in this process's session. Linux divides busy cores equally among sessions, and
+ * applies priorities only within each. With separate sessions, one host's low-priority checkpoint therefore takes CPU
+ * time from the other hosts' lookups, which it could not do on real hosts.
+ */
+export function scheduleHostsTogether(): void {
+  doHostsShareSession = true;
+}
+
 function killGroup(leader: number): void {
   try {
     process.kill(-leader, "SIGKILL");
@@ -87,10 +100,12 @@ export class Service {
     this.#isWanted = true;
     if (this.#child !== undefined) return;
     const log = openSync(this.#options.log, "a");
-    const [program = "", ...args] = [...(this.#options.within ?? []), ...this.command];
+    const { within = [] } = this.#options;
+    const sharesSession = doHostsShareSession && within.length > 0;
+    const [program = "", ...args] = [...(sharesSession ? IN_NEW_GROUP : []), ...within, ...this.command];
     const env = { ...process.env, ...QUICK_START, NODE_ENV: "production", ...this.env };
     // In a session of its own, as in a unit, its background threads yield only to its own threads, and not to every busy program.
-    const child = spawn(program, args, { stdio: ["pipe", log, log], env, detached: true });
+    const child = spawn(program, args, { stdio: ["pipe", log, log], env, detached: !sharesSession });
     closeSync(log);
     if (this.#options.input !== undefined) child.stdin?.end(this.#options.input);
     children.add(child);

@@ -3,7 +3,8 @@
  * in the same state, for example "2 apps are down: blog, shop (in iad, …)".
  *
  * A fleet-wide summary distinguishes apps that are down everywhere from degraded ones, which another region still
- * serves. Without that summary, each region's own list of unhealthy apps is reported. The facts call both `hurt`.
+ * serves. Without that summary, each region's own list of unhealthy apps is reported.
+ * The summary and a region's list each arrive in a field named `hurt`.
  */
 import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
 import { explainCommand } from "./emptied.js";
@@ -87,11 +88,11 @@ function remedyText(name: FindingName, cluster: string, apps: Apps): string {
 }
 
 /**
- * Says how down apps affect traffic. Returns undefined if only some causes are in `FAILING_OPEN`, so that the finding
- * keeps its default text.
+ * Says how down apps affect traffic. For some causes, such as an unreachable worker, lookups still return the machines
+ * (they "fail open"). With a mix of both kinds of cause, this returns undefined, and the finding keeps its default text.
  *
- * If no cause fails open, the text says "no healthy endpoints" rather than "no endpoints". An app is counted under one
- * cause only, such as a failing check, and lookups may still return another of its machines on an unreachable worker.
+ * The text never claims "no endpoints", because an app is counted under only one of its causes, and may have another
+ * that fails open.
  */
 function impactOfDown({ causes }: Apps): string | undefined {
   const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));

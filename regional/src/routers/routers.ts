@@ -70,7 +70,7 @@ export class Routers {
 
   /** Loads the saved list, and keeps it up to date until the agent stops. */
   start(agent: Agent): void {
-    if (!this.#belongsToFleet) return;
+    if (!this.#acceptsRouters) return;
     const path = join(agent.config.node_dir, "routers.json");
     const saved = readSavedList(path);
     this.#setList(listAtStart(this.#list, saved, agent.apiUrl));
@@ -94,8 +94,11 @@ export class Routers {
     this.#startRounds(agent);
   }
 
-  /** Without `global.apis` or `global.standalone`, a region may be a plain replicated database, and joins no fleet. */
-  get #belongsToFleet(): boolean {
+  /**
+   * Even a standalone region accepts routers that are added later. Without `global.apis` or `global.standalone`,
+   * however, a region may be a plain replicated database, which must not join a fleet.
+   */
+  get #acceptsRouters(): boolean {
     return this.#isConfiguredStandalone || this.#list.configured.length > 0;
   }
 
@@ -143,7 +146,7 @@ export class Routers {
     const { configured, learned, silent } = this.#list;
     this.#nextRoundMs = AS_SOON_AS_POSSIBLE;
     const reachesNoRouter = [...configured, ...learned].every((api) => silent.includes(api));
-    if (this.#belongsToFleet && reachesNoRouter) this.#setList(withRouters(this.#list, apis));
+    if (this.#acceptsRouters && reachesNoRouter) this.#setList(withRouters(this.#list, apis));
   }
 
   #setList(list: RouterList): void {

@@ -120,6 +120,7 @@ async function decideOwnership(
   owners: Owners,
 ): Promise<OwnershipVerdict> {
   const { authorities, nodes } = claimant;
+  // `owners.authorities` has every CA that was ever recorded, so even a replaced CA identifies the fleet.
   if (authorities.some((it) => owners.authorities.has(it))) return "own";
   const newest = (await listCheckpoints(objects, cluster)).slice(-SEARCHED_MAX).reverse();
   for (const { id } of newest) {
@@ -133,8 +134,8 @@ async function decideOwnership(
 }
 
 /**
- * Reads the owner records. It also reads their spare copies if a record is lost, or if the claimant may be about to add
- * a record. Otherwise it saves those requests, because every member calls this function regularly.
+ * Reads the owner records. The store also keeps spare copies of them, in case one is deleted. Every member calls this
+ * function regularly, so it reads the copies only if a record is lost, or if the claimant may be about to add one.
  */
 async function readOwners(
   objects: ObjectStore,

@@ -12,13 +12,13 @@ import { type ColumnLengths, columnLengths } from "./column-lengths.js";
 import { findWhereClauses } from "./where-clauses.js";
 
 /** Counts one visited row, and the bytes of the statement's text and parameters. */
-export const VISIT = "_patina_visit";
+export const COUNT_ROW = "_patina_visit";
 /** Counts the bytes of the statement's text and parameters, but no row. */
-export const WEIGH_GIVEN = "_patina_weigh_given";
+export const COUNT_STATEMENT_BYTES = "_patina_weigh_given";
 /** Counts the bytes of one stored value that the statement names. */
-export const WEIGH = "_patina_weigh";
+export const COUNT_VALUE_BYTES = "_patina_weigh";
 /** Counts the bytes of an updated row's other values. */
-export const REWRITE = "_patina_rewrite";
+export const COUNT_UNCHANGED_BYTES = "_patina_rewrite";
 
 type WhereClause = ReturnType<typeof findWhereClauses>[number];
 
@@ -40,21 +40,21 @@ function countingCondition(clause: WhereClause, tokens: readonly Token[], length
 
   if (!isUpsert) {
     // The statement may scan any number of rows, and may copy its text and parameters for each row.
-    terms.push(`${VISIT}()`);
+    terms.push(`${COUNT_ROW}()`);
   } else if (givesValuesAfter(verb, tokens)) {
     // An upsert visits only the rows that it lists. But `DO UPDATE SET a = ?` still copies a value for each row.
-    terms.push(`${WEIGH_GIVEN}()`);
+    terms.push(`${COUNT_STATEMENT_BYTES}()`);
   }
 
   // Each named column needs its own term, because SQLite first runs the terms that an index can answer. With an index
   // on `b`, the user's condition on `b` would run before a combined term for `a` and `b`. If that condition rejected a
   // row, SQLite would have read `b` without counting its bytes.
-  for (const length of lengths.named) terms.push(`${WEIGH}(${length})`);
+  for (const length of lengths.named) terms.push(`${COUNT_VALUE_BYTES}(${length})`);
 
   if (userCondition !== undefined) terms.push(`(${userCondition})`);
 
   // An UPDATE writes the whole of a matching row again, so count its other columns too.
-  if (isWord(verb, "UPDATE")) terms.push(`${REWRITE}(${lengths.others.join()})`);
+  if (isWord(verb, "UPDATE")) terms.push(`${COUNT_UNCHANGED_BYTES}(${lengths.others.join()})`);
   return terms.join(" AND ");
 }
 

@@ -1,7 +1,7 @@
 /**
  * Prepares the local writes that change only a row's owner, for `LocalWriter`. In a hand-over, the current owner gives
- * the row to another worker. In a claim, any worker takes the row for itself, typically because the owner is gone. Each
- * request is checked against the row inside the transaction.
+ * the row to another worker. In a claim, any worker takes the row for itself, typically because the owner is gone.
+ * Whether this worker may make the change is checked afterwards, as for every other local write.
  */
 import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -58,27 +58,28 @@ export class HandoffWrites {
         hint: "Query it here first: it may not have reached this agent yet.",
       });
     }
-    const before = must(current.clock, "the clock of a row between writes");
+    const clockBefore = must(current.clock, "the clock of a row between writes");
     const values = current.values.slice(0, table.values.length); // Leaves out the trailing timestamp columns.
     values[table.ownerIndex] = to ?? this.#owners.self.worker;
     const update = changedColumns(current.values, values);
     const isClaim = to === undefined;
     // Claiming a row that this worker already owns changes no value. It is still written if another worker has claimed
     // the row concurrently, because a new claim settles that contest.
-    const isContested = isClaim && this.#owners.conflictLog.isContested(db, table.name, keyBytes, before.epoch);
+    const isContested = isClaim && this.#owners.conflictLog.isContested(db, table.name, keyBytes, clockBefore.epoch);
     if (update.length === 0 && !isContested) return undefined;
 
-    // The row may also have values of columns that this agent's schema lacks.
+    // Keep the values that peers have sent but that do not fit this agent's schema. If the owner's column had such a
+    // value, the new owner replaces it.
     const unknownColumns = unreplacedUnknownColumns(table, values, current.unknownColumns);
     const app = rows.appOf(key, current.values);
     return {
       rows,
       key,
       keyBytes,
-      before,
+      before: clockBefore,
       values,
       unknownColumns,
-      epoch: before.epoch, // The epoch counts changes of owner. The ownership rules raise it afterwards.
+      epoch: clockBefore.epoch, // The epoch counts changes of owner. The ownership rules raise it afterwards.
       hlc: undefined, // The row gets the timestamp of its transaction.
       hasTombstone: false,
       state: encodeState(table, values, unknownColumns),

@@ -14,7 +14,13 @@ import type { Database, PreparedStatement } from "@patina/sqlite";
 import { type CheapWrites, COPIED_BYTES_MAX, sizeOf } from "../sql/cheap-writes.js";
 import { isWord, tokenize } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
-import { REWRITE, VISIT, WEIGH, WEIGH_GIVEN, withCounts } from "./counting-sql.js";
+import {
+  COUNT_UNCHANGED_BYTES,
+  COUNT_ROW,
+  COUNT_VALUE_BYTES,
+  COUNT_STATEMENT_BYTES,
+  withCounts,
+} from "./counting-sql.js";
 
 /** Rows that one statement may visit, whether it changes them or not. */
 export const VISITS_MAX = 1000;
@@ -48,17 +54,17 @@ export class WriteCounter {
   constructor(db: Database, cheap: CheapWrites) {
     this.#db = db;
     this.#cheap = cheap;
-    // For each visited row: the row itself, and the copies of the statement's text and parameters.
-    db.function(VISIT, () => {
+    // Counts a visited row. The statement's literals and parameters may be copied into every row, so they count too.
+    db.function(COUNT_ROW, () => {
       if (++this.#visits > VISITS_MAX) throw tooCostly(`visits more than ${VISITS_MAX} rows`);
       return this.#addBytes(this.#copies * this.#statementBytes);
     });
-    // For each row that an upsert updates: only those copies.
-    db.function(WEIGH_GIVEN, () => this.#addBytes(this.#copies * this.#statementBytes));
+    // For each row that an upsert updates: the literals and parameters, without counting a visit.
+    db.function(COUNT_STATEMENT_BYTES, () => this.#addBytes(this.#copies * this.#statementBytes));
     // For each stored value that the statement names: the copies of that value.
-    db.function(WEIGH, (length: unknown) => this.#addBytes(this.#copies * Number(length)));
+    db.function(COUNT_VALUE_BYTES, (length: unknown) => this.#addBytes(this.#copies * Number(length)));
     // For each updated row: its other columns, which are written again once.
-    db.function(REWRITE, { varargs: true }, (...lengths: unknown[]) =>
+    db.function(COUNT_UNCHANGED_BYTES, { varargs: true }, (...lengths: unknown[]) =>
       this.#addBytes(lengths.reduce((sum: number, length) => sum + Number(length), 0)),
     );
   }

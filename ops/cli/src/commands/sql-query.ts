@@ -59,8 +59,7 @@ export async function query(given: string | undefined, options: QueryFlags): Pro
   const missing: { region: string; reason: string }[] = [];
   const results = await Promise.allSettled(targets.map(ask));
   const responses = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
-  // Regions may return different columns. The first region that has rows decides the table's headings.
-  const headings = (responses.find(({ rows }) => rows.length > 0) ?? responses[0])?.columns ?? [];
+  const headings = chooseHeadings(responses);
   results.forEach((result, i) => {
     const region = targets[i]?.name ?? "";
     if (result.status === "fulfilled") {
@@ -76,6 +75,18 @@ export async function query(given: string | undefined, options: QueryFlags): Pro
   );
   for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
   if (missing.length > 0) process.exitCode = EXIT.unreachable;
+}
+
+/** Takes the columns of the first region that has rows, plus any that a later region has added at the end. */
+function chooseHeadings(responses: readonly Omit<RegionRows, "region">[]): readonly string[] {
+  const withRows = responses.filter(({ rows }) => rows.length > 0);
+  let chosen = withRows[0] ?? responses[0];
+  if (chosen === undefined) return [];
+  for (const response of withRows) {
+    const isWider: boolean = response.columns.length > chosen.columns.length;
+    if (isWider && fitsUnder(response.columns, chosen)) chosen = response;
+  }
+  return chosen.columns;
 }
 
 /** Whether each of a region's values would appear under its own column's name. SQL names are case-insensitive. */

@@ -25,8 +25,8 @@ async function addTables(region: string, columnsByTable: Readonly<Record<string,
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, fra: 1, iad: 1 });
-  await addTables("fra", { notes: ["title"], spelt: ["title"], extended: ["title", "body"] });
-  await addTables("iad", { notes: ["body"], spelt: ["Title"], extended: ["title"] });
+  await addTables("fra", { notes: ["title"], spelt: ["title"], extended: ["title", "body"], wider: ["title"] });
+  await addTables("iad", { notes: ["body"], spelt: ["Title"], extended: ["title"], wider: ["title", "body"] });
 });
 afterAll(async () => {
   await fleet.stop();
@@ -54,6 +54,7 @@ test.each([
   ["SELECT * FROM notes WHERE id = 'iad'", ["id", "body"]],
   ["SELECT * FROM notes WHERE id = 'absent'", ["id", "title"]],
   ["SELECT title FROM spelt", ["title"]],
+  ["SELECT * FROM wider", ["id", "title", "body"]],
   ["SELECT * FROM extended", ["id", "title", "body"]],
 ])("%s succeeds, because every value has the right heading", async (sql, columns) => {
   expect(await query(sql)).toMatchObject({

@@ -18,9 +18,9 @@ const CLIENT = `const { connect } = await import(${JSON.stringify(join(CHECKOUT,
 const FRAMES = `import { once } from "node:events";
   import { connect } from "node:net";
   import { isMainThread } from "node:worker_threads";
-  import { answer, serveOneRequest, OneShotProcess, RpcWorker } from ${JSON.stringify(join(CHECKOUT, "packages/system/dist/index.js"))};
+  import { serveRequests, serveOneRequest, OneShotProcess, RpcWorker } from ${JSON.stringify(join(CHECKOUT, "packages/system/dist/index.js"))};
   const dial = async (host) => void (await once(connect(8080, host), "connect"));
-  if (!isMainThread) answer(dial);
+  if (!isMainThread) serveRequests(dial);
   else if (process.send) serveOneRequest(dial);
   else {
     const self = new URL(import.meta.url);

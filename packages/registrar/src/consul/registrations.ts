@@ -24,7 +24,7 @@ interface Additions {
   readonly maintenance: readonly (readonly [string, string])[];
 }
 
-/** Each change is written to disk first. If that fails, the method throws, and the change has no effect. */
+/** Each change is written to disk first. If that fails, the method throws, and the client can retry it. */
 export class Registrations {
   readonly #servicesFile: StateFile<readonly (Service & Reported)[]>;
   readonly #additionsFile: StateFile<Additions>;
@@ -124,7 +124,7 @@ export class Registrations {
     return this.#services.map((it) => ({ ...it, checks: it.checks.filter((check) => check.id !== id) }));
   }
 
-  /** Writes both files. If the second write fails, the first is reverted, so that the client can simply retry. */
+  /** Updates memory once both files are written. If the second write fails, it tries to revert the first. */
   #save(services: readonly (Service & Reported)[], changed: Partial<Additions>): void {
     const additions = { ...this.#additions, ...changed };
     const haveServicesChanged = services !== this.#services;

@@ -140,8 +140,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: a member without streams reports itself as synced",
     file: `${AGENT}/agent.ts`,
-    from: "this.#seesNoPeer && !mayBeIgnored",
-    to: "this.#components.streams.reachable().length === 0 && !mayBeIgnored",
+    from: "this.#seesNoPeer && !this.isContested",
+    to: "this.#components.streams.reachable().length === 0 && !this.isContested",
     test: `${AGENT}/agent.test.ts`,
   },
 ];

@@ -212,6 +212,7 @@ export class AgentDriver {
     | "isJoining"
     | "isUnconfirmed"
     | "defersWrites"
+    | "isContested"
     | "supersededBy"
     | "overdue"
     | "parkedBytes"

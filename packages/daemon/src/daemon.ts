@@ -97,6 +97,11 @@ export class Daemon {
     return systemNow();
   }
 
+  /** Whether a clone of this host is running with the same node id, so that the members ignore this agent. */
+  get isContested(): boolean {
+    return this.#replication.agent.isContested;
+  }
+
   /** True once this agent has caught up with its peers, and while no newer process has taken its node id. */
   get hasSynced(): boolean {
     return this.#replication.agent.hasSynced;

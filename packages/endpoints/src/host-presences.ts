@@ -35,7 +35,10 @@ export class HostPresences {
 
     // 2. Find out whether this agent is in a minority. `roll` is undefined unless a router was asked and has responded.
     const { isMinority, roll, isAskingRouters } = checkMajority(hosts, askRouters);
-    const minoritySinceMs = isMinority ? (this.isolation.minoritySinceMs ?? nowMs) : undefined;
+    // An agent that its clone has displaced gets no replies from anyone. In a region of two it still makes up half,
+    // and would otherwise take the traffic from its healthy peer.
+    const isDisplaced = agents.some(({ isContested }) => isContested === true);
+    const minoritySinceMs = isMinority || isDisplaced ? (this.isolation.minoritySinceMs ?? nowMs) : undefined;
     this.isolation = { minoritySinceMs, roll };
     this.mayChangeWithTime = isAskingRouters;
 

@@ -35,6 +35,8 @@ export interface AgentSeen {
   readonly isFormerName?: boolean;
   /** The region's record that the agent has left or died. Unlike `state`, it survives restarts and never expires. */
   readonly departure?: { readonly how: "left" | "dead"; readonly agoMs: number } | undefined;
+  /** Set only for the observing agent, if the members ignore it because a clone is running with its node id. */
+  readonly isContested?: boolean;
   /** An operator has removed the host. */
   readonly isRemoved?: boolean;
   /** The region has not recorded this agent's worker name yet. */

@@ -60,6 +60,11 @@ test.each<[AgentSeen["state"][], string[]]>([
   expect(downAt(0, seen(...states))).toEqual(down);
 });
 
+test("an agent that a clone has displaced is cut off, and does not mark its only peer as down", () => {
+  const agents = seen("alive", "dead").map((agent, i) => ({ ...agent, isContested: i === 0 }));
+  expect([downAt(0, agents), downAt(120_000, agents), health.minoritySinceMs]).toEqual([[], [], 0]);
+});
+
 test("evicted agents do not count as part of the region, and their workers are down", () => {
   const evicted = seen("alive", "dead", "dead", "dead").map((agent, i) => ({ ...agent, isEnlisted: i === 0 }));
   expect(downAt(0, evicted)).toEqual(["B dead", "C dead", "D dead"]);

@@ -212,8 +212,7 @@ export class Agent {
     this.#joining.acceptMajorityFromNow();
     if (this.isJoining) return this.#scheduleAloneCheck();
     // If a later process claims this node's id, the members may be ignoring this agent, which then only seems alone.
-    const mayBeIgnored = this.#components.supersededState.isContested;
-    if (this.#seesNoPeer && !mayBeIgnored) this.#hasSynced = true;
+    if (this.#seesNoPeer && !this.isContested) this.#hasSynced = true;
     return this.#scheduleAloneCheck();
   }
 
@@ -254,6 +253,11 @@ export class Agent {
 
   hasCaughtUpWith(node: NodeId, untilMs?: number): boolean {
     return this.#components.freshnessMonitor.hasCaughtUpWith(node, untilMs);
+  }
+
+  /** Whether a later process is known to run with this node's id. The members then ignore this process's probes. */
+  get isContested(): boolean {
+    return this.#components.supersededState.isContested;
   }
 
   /** The later process that runs with this node's id and has superseded this one, if any. */

@@ -75,6 +75,10 @@ export class SingleThread {
     return this.#agent.freshness;
   }
 
+  get isContested(): boolean {
+    return this.#agent.isContested;
+  }
+
   get supersededBy(): ProcessStart | undefined {
     return this.#agent.supersededBy;
   }

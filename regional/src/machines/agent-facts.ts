@@ -13,7 +13,7 @@ import type { AgentSelection } from "./refresh-scope.js";
 
 export type AgentFactsSource = Pick<
   HostAgent,
-  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "members" | "nodeId" | "database"
+  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "isContested" | "members" | "nodeId" | "database"
 >;
 
 interface AgentFacts {

@@ -8,7 +8,10 @@ import { type AgentSeen, isInTransfer, removedNodes } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
 import { olderNodesOf } from "./older-hosts.js";
 
-type ThisAgent = Pick<HostAgent, "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "nodeId" | "database">;
+type ThisAgent = Pick<
+  HostAgent,
+  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "isContested" | "nodeId" | "database"
+>;
 
 /** What is read once for all agents. */
 interface RegionFacts {
@@ -50,6 +53,7 @@ export function describeAgent(thisAgent: ThisAgent, node: string, region: Region
     awaitedForMs: isExpectedBack ? region.sinceRestoreMs : undefined,
     // This replica may lack changes that the node made while it was away.
     isBehind: !isSelf && !thisAgent.hasCaughtUpWith(node),
+    isContested: isSelf && thisAgent.isContested,
     isEnlisted: region.roster.has(node),
     isRemoved: claimedName !== undefined && removedNodes(orders.of(claimedName)).includes(node),
     // An operator is moving the host to another region.

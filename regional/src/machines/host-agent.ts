@@ -15,6 +15,7 @@ export interface HostAgent extends Pick<
   | "guardWrites"
   | "hasCaughtUpWith"
   | "hasSynced"
+  | "isContested"
   | "lapses"
   | "checkFindingNow"
   | "members"

@@ -34,6 +34,7 @@ beforeEach(() => {
       now,
       credentials: undefined,
       deadAtLastStop: new Set(),
+      isContested: false,
       hasCaughtUpWith: () => true,
       members: () => members,
       onEvent: (listener) => void (onEvent = listener),

@@ -86,6 +86,10 @@ export class HostProcess implements HostAgent {
     this.parts = new WorkerTracking(this, { addressColumn: "address", routerReports: witness, silent });
   }
 
+  get isContested(): boolean {
+    return this.agent.isContested;
+  }
+
   get hasSynced(): boolean {
     return this.agent.hasSynced;
   }

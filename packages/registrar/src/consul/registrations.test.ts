@@ -24,5 +24,5 @@ test("a deregistration whose second write fails has no effect, and can be retrie
 
   expect(registrations.deregister("web")).toBe(true);
   const { services, maintenance } = new Registrations(place).listing();
-  expect([services, maintenance.size]).toEqual([[], 0]);
+  expect([services, maintenance?.size]).toEqual([[], 0]);
 });

@@ -2,32 +2,27 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { loadPlantedBugs, withBug } from "@patina/proofs";
 import { expect, test } from "vitest";
 
-interface Planted {
-  readonly name: string;
-  readonly file: string;
-  readonly from: string;
-  readonly to: string;
-  readonly test: string;
-}
-
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const load = async (file: string): Promise<unknown> => import(new URL(file, import.meta.url).href);
-const { PLANTED } = (await load("mutants/planted.mjs")) as { PLANTED: readonly Planted[] };
-const { patch } = (await load("mutants/patch.mjs")) as { patch: (source: string, mutant: Planted) => string };
+const PLANTED = await loadPlantedBugs(root);
 
 test.each(PLANTED)("planted bug: $name", (mutant) => {
   const source = readFileSync(join(root, mutant.file), "utf8");
-  expect(patch(source, mutant)).not.toBe(source);
+  expect(withBug(source, mutant)).not.toBe(source);
   expect(existsSync(join(root, mutant.test))).toBe(true);
+});
+
+test("no two bugs share a name, under which their results are kept", () => {
+  expect(new Set(PLANTED.map(({ name }) => name)).size).toBe(PLANTED.length);
 });
 
 test("a bug is refused if its text is missing or not unique", () => {
   const mutant = { name: "it", file: "a.ts", from: "b", to: "c", test: "" };
-  expect(patch("a b", mutant)).toBe("a c");
-  expect(() => patch("a", mutant)).toThrow(/0 times in a.ts/);
-  expect(() => patch("b b", mutant)).toThrow(/2 times in a.ts/);
+  expect(withBug("a b", mutant)).toBe("a c");
+  expect(() => withBug("a", mutant)).toThrow(/0 times in a.ts/);
+  expect(() => withBug("b b", mutant)).toThrow(/2 times in a.ts/);
 });
 
 test("the page of evidence names one planted bug for each guarantee, and each name selects that bug alone", () => {

@@ -3,7 +3,7 @@
 #
 #   PATH=$(ops/dev/other-programs.sh):$PATH
 #
-# A program that cannot be installed is reported, and its tests are then skipped by name.
+# A program that cannot be installed is reported. Its tests then fail in CI, and are skipped by name elsewhere.
 set -uo pipefail
 
 home=${XDG_CACHE_HOME:-$HOME/.cache}/patina-test-programs

@@ -2,13 +2,12 @@
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { copyCheckout } from "@patina/proofs";
 import { expect, onTestFinished, test } from "vitest";
 
-const { copyCheckout } = (await import(new URL("build/copy.mjs", import.meta.url).href)) as {
-  copyCheckout: () => string;
-};
-
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const FEATURES = readdirSync(new URL("../../packages/features/src", import.meta.url), { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name);
@@ -18,7 +17,7 @@ test.for([FEATURES.slice(0, HALF), FEATURES.slice(HALF)].map((removed) => ({ rem
   "without $removed",
   { timeout: 300_000 },
   async ({ removed }) => {
-    const home = copyCheckout();
+    const home = copyCheckout(ROOT);
     onTestFinished(() => rmSync(home, { recursive: true, force: true }));
     rmSync(join(home, "packages/features/dist"), { recursive: true });
     for (const feature of removed) rmSync(join(home, "packages/features/src", feature), { recursive: true });

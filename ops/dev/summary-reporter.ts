@@ -3,13 +3,16 @@
  * `N passed, M failed, K skipped`. Also ends a run that hangs: a test's own timeout cannot stop a loop that never returns.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
-import type { Reporter, TestCase, TestModule } from "vitest/node";
+import { writeFileSync } from "node:fs";
+import { type Failure, hasTrait, killDescendants, type TestReport, tierOf } from "@patina/proofs";
+import type { Reporter, SerializedError, TestModule, TestCase } from "vitest/node";
 
-/** The proof of a long run takes this long, if it is asked for. */
-const SOAK_MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 0);
-/** The longest other file takes ten minutes. */
-const FILE_MS_MAX = (20 * Number(process.env["PATINA_PROOF"] ?? 1) + 2 * SOAK_MINUTES) * 60_000;
+/** The proof runner sets this, and limits the time itself. */
+const REPORT_FILE = process.env["PATINA_TEST_REPORT"];
+/** CI installs every program, so there a missing one is a failure. */
+const NEEDS_ALL_PROGRAMS = process.env["PATINA_ALL_PROGRAMS"] === "1";
+/** At CI's lowest priority, a file that only computes may have to wait for all other files. */
+const FILE_MINUTES_MAX = { cpu: 60, other: 20 } as const;
 
 declare module "vitest" {
   interface TaskMeta {
@@ -29,9 +32,12 @@ export default class SummaryReporter implements Reporter {
   }
 
   onTestModuleStart({ moduleId }: TestModule): void {
+    if (REPORT_FILE !== undefined || tierOf(moduleId) === "proof") return;
+    const usual = FILE_MINUTES_MAX[hasTrait(moduleId, "cpu") ? "cpu" : "other"];
+    const minutes = usual * Number(process.env["PATINA_PROOF"] ?? 1);
     this.#running.set(
       moduleId,
-      setTimeout(() => endHungRun(moduleId), FILE_MS_MAX),
+      setTimeout(() => endHungRun(moduleId, minutes), minutes * 60_000),
     );
   }
 
@@ -40,24 +46,31 @@ export default class SummaryReporter implements Reporter {
     this.#running.delete(moduleId);
   }
 
-  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
-    const counts = { passed: 0, failed: 0, skipped: 0, pending: 0 };
-    const failures = [...modules.flatMap(failuresIn), ...unhandledErrors.map(() => "an error outside every test")];
+  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
+    const tests = modules.flatMap((module) => [...module.children.allTests()]);
+    const notRun = tests.filter((test) => ["skipped", "pending"].includes(test.result().state));
+    const skipped = notRun.filter((test) => !mustRun(test));
+    const report: TestReport = {
+      passed: tests.filter((test) => test.result().state === "passed").length,
+      failures: [
+        ...modules.flatMap(failuresIn),
+        // A killed test process says nothing about the code that it ran.
+        ...unhandledErrors.map((error) => failure("an error outside every test", isOfPool(error) ? undefined : error)),
+        ...notRun.filter(mustRun).map((test) => failure(`${nameOf(test)} was skipped: ${whySkipped(test)}`)),
+      ],
+      skips: skipped.map((test) => skipReasonOf(test) ?? null),
+    };
+    if (REPORT_FILE !== undefined) writeFileSync(REPORT_FILE, JSON.stringify(report));
+    if (report.failures.length > 0) process.exitCode = 1;
     const reasons = new Map<string, number>();
-    for (const module of modules) {
-      const tests = [...module.children.allTests()];
-      for (const test of tests) counts[test.result().state]++;
-      for (const reason of tests.flatMap((test) => whySkipped(test) ?? []))
-        reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
-    }
-    if (failures.length > 0) process.exitCode = 1;
+    for (const reason of skipped.map(whySkipped)) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
     const lines = [
-      ...[...reasons].sort(([, a], [, b]) => b - a).map(([reason, tests]) => `skipped ${tests}: ${reason}\n`),
-      ...[...this.#unfinishedCommands].map((command) => `running at a timeout: ${command}\n`),
-      ...failures.map((failure) => `FAILED: ${failure}\n`),
+      ...[...reasons].sort(([, a], [, b]) => b - a).map(([reason, count]) => `skipped ${count}: ${reason}`),
+      ...[...this.#unfinishedCommands].map((command) => `running at a timeout: ${command}`),
+      ...report.failures.map(({ test }) => `FAILED: ${test}`),
+      `${report.passed} passed, ${report.failures.length} failed, ${skipped.length} skipped`,
     ];
-    const [failed, skipped] = [failures.length, counts.skipped + counts.pending];
-    process.stdout.write(`\n${lines.join("")}${counts.passed} passed, ${failed} failed, ${skipped} skipped\n`);
+    process.stdout.write(`\n${lines.join("\n")}\n`);
   }
 }
 
@@ -70,28 +83,49 @@ function runningCommands(): string[] {
   return error === undefined ? stdout.split("\n").filter((line) => line.includes("/bin/patina.js ")) : [];
 }
 
-function failuresIn(module: TestModule): string[] {
+function failuresIn(module: TestModule): Failure[] {
   const [file, tests] = [module.relativeModuleId, [...module.children.allTests()]];
   const failed = tests.filter((test) => test.result().state === "failed");
-  if (failed.length > 0) return failed.map((test) => `${file} > ${test.fullName}`);
+  if (failed.length > 0) return failed.map((test) => failure(nameOf(test), test.result().errors?.[0]));
   // A file that fails to load, or a failing hook, fails the run without failing a test.
-  if (module.state() === "failed") return [file];
-  if (module.state() === "pending" || module.state() === "queued") return [`${file} has not finished`];
-  return tests.length === 0 ? [`${file} has no test: give it one that is skipped with a reason`] : [];
+  const [error] = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
+  if (module.state() === "failed") return [failure(file, error)];
+  if (module.state() === "pending" || module.state() === "queued") return [failure(`${file} has not finished`)];
+  return tests.length === 0 ? [failure(`${file} has no test: give it one that is skipped with a reason`)] : [];
+}
+
+function failure(test: string, error?: SerializedError): Failure {
+  const errors: string[] = [];
+  for (let it = error; typeof it?.message === "string"; it = it.cause)
+    errors.push(`${it.name ?? "Error"}: ${it.message.split("\n", 1)[0]}`);
+  return { test, errors };
+}
+
+function isOfPool({ message }: SerializedError): boolean {
+  return /^\[vitest-(pool|worker)/.test(message);
+}
+
+function nameOf(test: TestCase): string {
+  return `${test.module.relativeModuleId} > ${test.fullName}`;
+}
+
+function skipReasonOf(test: TestCase): string | undefined {
+  const result = test.result();
+  return test.meta().skipReason ?? (result.state === "skipped" ? result.note : undefined);
+}
+
+/** A skip without a reason could hide a missing program, unless the file's own failure explains it. */
+function mustRun(test: TestCase): boolean {
+  return NEEDS_ALL_PROGRAMS && (skipReasonOf(test)?.startsWith("not installed") ?? test.module.ok());
 }
 
 /** A test that gives no reason is named by its file, so that no skip goes unseen. */
-function whySkipped(test: TestCase): string | undefined {
-  return test.result().state === "skipped"
-    ? (test.meta().skipReason ?? `in ${test.module.relativeModuleId}`)
-    : undefined;
+function whySkipped(test: TestCase): string {
+  return skipReasonOf(test) ?? `in ${test.module.relativeModuleId}`;
 }
 
-function endHungRun(moduleId: string): never {
-  process.stdout.write(`\nFAILED: ${moduleId} has run for ${FILE_MS_MAX / 60_000} minutes, so the run was ended\n`);
-  // A process in an endless loop would not notice that its parent has ended.
-  const list = `/proc/self/task/${process.pid}/children`;
-  const children = existsSync(list) ? readFileSync(list) : spawnSync("pgrep", ["-P", String(process.pid)]).stdout;
-  for (const pid of String(children).match(/\d+/g) ?? []) process.kill(Number(pid), "SIGKILL");
+function endHungRun(moduleId: string, minutes: number): never {
+  process.stdout.write(`\nFAILED: ${moduleId} has run for ${minutes} minutes, so the run was ended\n`);
+  killDescendants(); // A process in an endless loop would not notice that its parent has ended.
   process.exit(1);
 }

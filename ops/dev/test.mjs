@@ -1,21 +1,23 @@
 /**
- * `npm test` runs the quick tests. `npm test -- packages/database`, or any arguments of vitest, runs only those tests.
- * The last line is the count.
- *
- * `npm run proof` runs all other files, and tests with two sizes at their full one. `npm run proof:fleets` is the part of it that CI
- * always runs. suites.ts sorts the files.
+ * `npm test` runs the quick tier, and `npm run test:slow` the slow one. Further arguments go to vitest. With any of them,
+ * `npm test` selects from both tiers. After `--proof`, or if an argument contains `.proof`, it selects from all three and
+ * uses the full sizes.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const flagged = { "--proof": "proof", "--fleets": "fleets" }[process.argv[2]];
-const filters = process.argv.slice(flagged === undefined ? 2 : 3);
-const named = filters.some((filter) => filter.includes(".proof")) ? "all" : "named";
-const suite = flagged ?? (filters.length === 0 ? "quick" : named);
+const given = process.argv.slice(2);
+const args = given.filter((arg) => arg !== "--slow" && arg !== "--proof");
 
-const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", ...filters];
-const env = { ...process.env, NO_COLOR: "1", PATINA_SUITE: suite };
+function tiers() {
+  if (given.includes("--slow")) return "slow";
+  if (given.some((arg) => arg === "--proof" || arg.includes(".proof"))) return "quick,slow,proof";
+  return args.length === 0 ? "quick" : "quick,slow";
+}
+
+const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", ...args];
+const env = { ...process.env, NO_COLOR: "1", PATINA_TIERS: tiers() };
 const child = spawn(process.execPath, vitest, { cwd: root, env, stdio: "inherit" });
 child.on("error", (error) => {
   process.stderr.write(`cannot start the test runner: ${error.message}\n`);

@@ -1,40 +1,16 @@
-/** Runs the tests from the repository's root, first two files at a time, and then one by one those that judge by seconds. */
+/** Runs the tests of the tiers in `PATINA_TIERS`, from the repository's root. */
 import { fileURLToPath } from "node:url";
+import { hasTrait, runsIn, testFilesIn, tierOf, TIERS } from "@patina/proofs";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
-import { BaseSequencer, type ProjectConfig, type TestSpecification } from "vitest/node";
+import type { ProjectConfig } from "vitest/node";
 import { sandboxPool } from "./sandbox-pool.js";
-import { filesOf, isLight, onlyComputes, runsAlone } from "./suites.js";
-
-/** Starts long simulations first, since they would otherwise run last on one core. */
-const FIRST = ["/seeds.", "/tier-seeds."];
-
-class LongFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => {
-      const place = FIRST.findIndex((name) => moduleId.includes(name));
-      return place === -1 ? FIRST.length : place;
-    };
-    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
-  }
-}
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const { include, exclude } = filesOf(process.env["PATINA_SUITE"], root); // test.mjs sets it.
-
-/** Files with `.network.` in their name run in a sandbox. */
-const inSandbox = include.filter((path) => path.includes(".network."));
-const alone = include.filter((path) => runsAlone(path, root) && !inSandbox.includes(path));
-/** CI runs these at the lowest priority, beside the pairs. */
-const computing = include.filter(onlyComputes);
-/** CI runs these at a low priority, beside the files that run alone. */
-const light = include.filter(isLight);
-const inPairs = include.filter((path) => !runsAlone(path, root) && !onlyComputes(path) && !isLight(path));
-/** This only ends a test that hangs. At the lowest priority, a test may get no CPU time for minutes. */
-const PATIENT = { testTimeout: 1_800_000, hookTimeout: 1_800_000 };
-
 const cacheDir = "node_modules/.cache/vitest";
-const SHARED: ProjectConfig = {
-  exclude,
+const tiers = TIERS.filter((tier) => process.env["PATINA_TIERS"]?.includes(tier) ?? true);
+const files = testFilesIn(root).filter((path) => tiers.some((tier) => runsIn(path, tier)));
+
+const COMMON: ProjectConfig = {
   // Built files are not transformed, because simulations would be a sixth slower.
   server: { deps: { external: [/\/dist\//] } },
   // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
@@ -51,25 +27,33 @@ const SHARED: ProjectConfig = {
   expect: { poll: { timeout: 20_000 } },
 };
 
-/** The projects run one after the other. */
-function inOrder(...projects: ProjectConfig[]): TestProjectInlineConfiguration[] {
-  return projects.map((test, n) => ({ root, cacheDir, test: { ...SHARED, ...test, sequence: { groupOrder: n + 1 } } }));
+/** The files of a lane share the computer, and the lanes run one after the other. */
+const LANES = {
+  // Real agents often wait for their timers, so a third file fills two cores. A process for each file would take a tenth longer.
+  shared: { maxWorkers: 3, isolate: false },
+  // At CI's lowest priority, a test may get no CPU time for minutes.
+  cpu: { maxWorkers: 2, isolate: false, testTimeout: 1_800_000, hookTimeout: 1_800_000 },
+  // One process would get all these files at once, and its death would end the rest of them.
+  timed: { maxWorkers: 1, isolate: true },
+} satisfies Record<string, ProjectConfig>;
+
+function laneOf(path: string): keyof typeof LANES {
+  if (hasTrait(path, "cpu")) return "cpu";
+  return hasTrait(path, "timed") || tierOf(path) === "proof" ? "timed" : "shared";
 }
+
+const projects = Object.entries(LANES).flatMap(([lane, settings], place): TestProjectInlineConfiguration[] => {
+  const common = { ...COMMON, ...settings, sequence: { groupOrder: place + 1 } };
+  const filesOf = (isSandboxed: boolean): string[] =>
+    files.filter((path) => laneOf(path) === lane && hasTrait(path, "network") === isSandboxed);
+  return [
+    { ...common, name: lane, include: filesOf(false), pool: "forks" },
+    { ...common, name: `${lane}-network`, include: filesOf(true), pool: sandboxPool, isolate: true },
+  ].map((test) => ({ root, cacheDir, test }));
+});
 
 export default defineConfig({
   root,
   cacheDir,
-  test: {
-    projects: inOrder(
-      // Separate processes and modules for each file would take a tenth longer.
-      { name: "pairs", include: inPairs, maxWorkers: 2, pool: "forks", isolate: false },
-      { name: "computing", include: computing, maxWorkers: 2, pool: "forks", isolate: false, ...PATIENT },
-      { name: "light", include: light, maxWorkers: 1, pool: "forks", isolate: false },
-      // One process would get all these files at once, and its death would end the rest of them.
-      { name: "alone", include: alone, maxWorkers: 1, pool: "forks", isolate: true },
-      { name: "network", include: inSandbox, maxWorkers: 1, pool: sandboxPool },
-    ),
-    sequence: { sequencer: LongFirst },
-    reporters: ["default", "./ops/dev/summary-reporter.ts"],
-  },
+  test: { projects, reporters: ["default", "./ops/dev/summary-reporter.ts"] },
 });

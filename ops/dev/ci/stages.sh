@@ -4,10 +4,9 @@ background_log=$(mktemp)
 trap 'rm -f "$stage_log" "$background_log"' EXIT
 stage_times=""
 stage_failures=""
-stage_unreached=""
 passed=0 failed=0 skipped=0
 
-# stage NAME COMMAND...: a program names what has failed in lines that begin with FAIL, and what it had no time for with NOT REACHED.
+# stage NAME COMMAND...: a program names what has failed in lines that begin with FAIL.
 stage() {
   local name=$1 began=${waiting_since:-$SECONDS}
   shift
@@ -19,7 +18,6 @@ stage() {
   local line
   while IFS= read -r line; do
     [[ $status -eq 0 || $line != FAIL* ]] || stage_failures+="  $line"$'\n'
-    [[ $line != "NOT REACHED"* ]] || stage_unreached+="$line"$'\n'
     if [[ $line =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ skipped$ ]]; then
       ((passed += BASH_REMATCH[1], failed += BASH_REMATCH[2], skipped += BASH_REMATCH[3]))
     fi
@@ -54,7 +52,6 @@ replay_background() {
 # Fails if a stage has.
 report() {
   printf '\n== minutes\n%s%3d:%02d  in all\n' "$stage_times" $((SECONDS / 60)) $((SECONDS % 60))
-  printf '%s' "$stage_unreached"
   [[ -z $stage_failures ]] || printf '\n== failed\n%s' "$stage_failures"
   ((passed + failed + skipped == 0)) || printf '\n%d passed, %d failed, %d skipped\n' "$passed" "$failed" "$skipped"
   [[ -z $stage_failures ]]

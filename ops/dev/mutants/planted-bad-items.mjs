@@ -30,7 +30,7 @@ export const PLANTED_BAD_ITEMS = [
     file: "packages/database/src/apply/remote-applier.ts",
     from: "refusal?.isDeferred === true",
     to: "refusal !== undefined",
-    test: "packages/database/src/proof/bad-changes.test.ts",
+    test: "packages/database/src/proof/bad-changes.cpu.slow.test.ts",
   },
   {
     name: "an invalid authority file ends the reading of the others",
@@ -44,6 +44,6 @@ export const PLANTED_BAD_ITEMS = [
     file: "global/src/index/saved-quarantine.ts",
     from: "    if (lost > 0)",
     to: "    if (lost > 0) return nothing;\n    if (lost > 0)",
-    test: "global/src/index/rib.test.ts",
+    test: "global/src/index/rib.slow.test.ts",
   },
 ];

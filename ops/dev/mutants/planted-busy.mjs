@@ -1,5 +1,5 @@
 /** Planted bugs that make answers wait for other work, or reuse an answer that has changed. */
-const SYNCS = "ops/e2e/src/region/slow-disk.test.ts";
+const SYNCS = "ops/e2e/src/region/slow-disk.slow.test.ts";
 
 export const PLANTED_BUSY = [
   {
@@ -28,6 +28,6 @@ export const PLANTED_BUSY = [
     file: "packages/placement/src/merge.ts",
     from: "fields.every((it) => placed[it] === other[it])",
     to: "placed.region === other.region",
-    test: "ops/e2e/src/placement/direct-route.test.ts",
+    test: "ops/e2e/src/placement/direct-route.slow.test.ts",
   },
 ];

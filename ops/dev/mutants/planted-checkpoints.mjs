@@ -2,16 +2,16 @@
 const CHECKPOINT = "packages/checkpoint/src";
 const STORE = "packages/database/src";
 const RETENTION = `${CHECKPOINT}/retention/retention.test.ts`;
-const COLLECTION = `${CHECKPOINT}/gc/gc.test.ts`;
+const COLLECTION = `${CHECKPOINT}/gc/gc.sized.slow.test.ts`;
 const SCHEDULE = `${CHECKPOINT}/schedule/schedule.test.ts`;
-const RESTORE = `${CHECKPOINT}/restoring/restore.test.ts`;
+const RESTORE = `${CHECKPOINT}/restoring/restore.sized.slow.test.ts`;
 const SEALING = `${CHECKPOINT}/sealing/sealing.test.ts`;
 const TAKING = `${CHECKPOINT}/checkpoint.test.ts`;
-const HISTORIES = "ops/sim/src/explore/checkpoints/checkpoints.test.ts";
-const STARTING = "packages/backup/src/restoring/prepare-data-dir.test.ts";
-const DIRECTORY = `${CHECKPOINT}/file/shared-directory.test.ts`;
+const HISTORIES = "ops/sim/src/explore/checkpoints/checkpoints.sized.cpu.slow.test.ts";
+const STARTING = "packages/backup/src/restoring/prepare-data-dir.slow.test.ts";
+const DIRECTORY = `${CHECKPOINT}/file/shared-directory.slow.test.ts`;
 const FENCE = `${STORE}/log/generation-fence.test.ts`;
-const DELTA = `${STORE}/proof/delta.test.ts`;
+const DELTA = `${STORE}/proof/delta.sized.cpu.slow.test.ts`;
 
 export const PLANTED_CHECKPOINTS = [
   {
@@ -117,7 +117,7 @@ export const PLANTED_CHECKPOINTS = [
     file: "packages/backup/src/restoring/restore-generation.ts",
     from: "await requireNoLossOrRunningSeed(restore, chains);",
     to: "",
-    test: "packages/restore/src/with-backup/no-loss.test.ts",
+    test: "packages/restore/src/with-backup/no-loss.slow.test.ts",
   },
   {
     name: "the copies of the records are never renewed",

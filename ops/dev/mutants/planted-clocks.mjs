@@ -8,7 +8,7 @@ export const PLANTED_CLOCKS = [
     file: "packages/replication/src/replica/local-writes.ts",
     from: "safeWallMsOf(now)",
     to: "now.wallMs",
-    test: "ops/sim/src/explore/explore.test.ts",
+    test: "ops/sim/src/explore/explore.sized.cpu.slow.test.ts",
   },
   {
     name: "clocks: half of the clocks are a majority",
@@ -22,14 +22,14 @@ export const PLANTED_CLOCKS = [
     file: CLOCK,
     from: "this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])",
     to: "[...peerClocks, ...peerTimes].some((it) => this.#agree(it, steadyTime))",
-    test: "ops/sim/src/run/few-seeds.test.ts",
+    test: "ops/sim/src/run/few-seeds.sized.cpu.slow.test.ts",
   },
   {
     name: "clocks: a start that was accepted from the future shuts the next one out",
     file: "packages/membership/src/record-rules.ts",
     from: 'source === "first-hand" && correctsFutureBoot',
     to: "false",
-    test: "ops/sim/src/run/few-seeds.test.ts",
+    test: "ops/sim/src/run/few-seeds.sized.cpu.slow.test.ts",
   },
   {
     name: "clocks: the datagrams after a start from the future count as replays",

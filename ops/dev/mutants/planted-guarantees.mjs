@@ -5,21 +5,21 @@ export const PLANTED_GUARANTEES = [
     file: "packages/backup/src/schedule/quick-check.ts",
     from: "return firstFinding && ",
     to: 'return firstFinding?.object.includes("/img/") !== false ? undefined : ',
-    test: "packages/restore/src/proof/damaged-objects.test.ts",
+    test: "packages/restore/src/proof/damaged-objects.slow.test.ts",
   },
   {
     name: "traffic: a silent region never counts as lost",
     file: "packages/view/src/link/contact.ts",
     from: "if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs)",
     to: "if (nowMs - this.#unheardSinceMs < 1000 * this.#config.lostAfterMs)",
-    test: "ops/e2e/src/placement/lost-region.test.ts",
+    test: "ops/e2e/src/placement/lost-region.timed.slow.test.ts",
   },
   {
     name: "access: a reader may write",
     file: "packages/api/src/rights.ts",
     from: "LEVELS.indexOf(effectiveLevel) >= LEVELS.indexOf(right);",
     to: 'LEVELS.indexOf(effectiveLevel) >= LEVELS.indexOf(right === "write" ? "read" : right);',
-    test: "ops/e2e/src/security/access.test.ts",
+    test: "ops/e2e/src/security/access.slow.test.ts",
   },
   {
     name: "power cut: a rename is not synced",
@@ -47,6 +47,6 @@ export const PLANTED_GUARANTEES = [
     file: "packages/membership/src/message.ts",
     from: "const VERSION = 1;",
     to: "const VERSION = 2;",
-    test: "ops/e2e/src/hosts/upgrade.proof.test.ts",
+    test: "ops/e2e/src/hosts/upgrade.timed.slow.test.ts",
   },
 ];

@@ -1,5 +1,5 @@
 /** Planted bugs in the life cycle of hosts. Each must violate the invariant that `complaint` names. */
-const HOSTS = "ops/sim/src/hosts/hosts.test.ts";
+const HOSTS = "ops/sim/src/hosts/hosts.sized.cpu.slow.test.ts";
 
 const CONFIRMATION = "packages/endpoints/src/confirmation.ts";
 
@@ -29,7 +29,7 @@ export const PLANTED_DEMOTIONS = [
     from: 'if (previousPresence !== "silent") return true;',
     to: "return true;",
   },
-].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.test.ts" }));
+].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.sized.cpu.slow.test.ts" }));
 
 export const PLANTED_HOSTS = [
   {

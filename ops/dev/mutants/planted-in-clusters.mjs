@@ -1,7 +1,7 @@
 /** Planted bugs in gossip and the agent that show only in a cluster: the simulator or a test of several members must catch them. */
 const AGENT = "packages/replication/src";
 const GOSSIP = "packages/gossip/src";
-const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
+const SEEDS = "ops/sim/src/run/few-seeds.sized.cpu.slow.test.ts";
 
 export const PLANTED_IN_CLUSTERS = [
   {
@@ -9,7 +9,7 @@ export const PLANTED_IN_CLUSTERS = [
     file: "packages/replication/src/peer-selection.ts",
     from: "if (!this.#database.isComplete) return reachable;",
     to: "",
-    test: "packages/replication/src/agent.test.ts",
+    test: "packages/replication/src/agent.cpu.slow.test.ts",
   },
   {
     name: "telemetry: streams that the agent refuses are not counted",
@@ -142,6 +142,6 @@ export const PLANTED_IN_CLUSTERS = [
     file: `${AGENT}/agent.ts`,
     from: "this.#seesNoPeer && !this.isContested",
     to: "this.#components.streams.reachable().length === 0 && !this.isContested",
-    test: `${AGENT}/agent.test.ts`,
+    test: `${AGENT}/agent.cpu.slow.test.ts`,
   },
 ];

@@ -1,7 +1,7 @@
 /** Planted bugs that bring deleted rows back, or that let a node write from an old copy of its disk. */
 
 const AGENT = "packages/replication/src";
-const EXPLORED = "ops/sim/src/explore/explore.test.ts";
+const EXPLORED = "ops/sim/src/explore/explore.sized.cpu.slow.test.ts";
 
 export const PLANTED_IN_OLD_COPIES = [
   {
@@ -9,14 +9,14 @@ export const PLANTED_IN_OLD_COPIES = [
     file: `${AGENT}/agent.ts`,
     from: "if (this.isJoining) return this.#scheduleAloneCheck();",
     to: "",
-    test: "packages/daemon/src/proof/lone-newcomer.test.ts",
+    test: "packages/daemon/src/proof/lone-newcomer.slow.test.ts",
   },
   {
     name: "agent: a newcomer that has never reached its seeds forgets deletions",
     file: `${AGENT}/replica/tombstone-gc.ts`,
     from: " || this.#joining.isWaiting",
     to: "",
-    test: "packages/daemon/src/proof/lone-newcomer.test.ts",
+    test: "packages/daemon/src/proof/lone-newcomer.slow.test.ts",
   },
   {
     name: "agent: a node with an old copy of its disk reuses version numbers",
@@ -44,7 +44,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/replication/src/replica/purge-announcements.ts",
     from: "return this.#outdatingPeers.has(peer);",
     to: "return false;",
-    test: "ops/sim/src/explore/explore.test.ts",
+    test: "ops/sim/src/explore/explore.sized.cpu.slow.test.ts",
   },
   {
     name: "merging: a merge removes no deleted row",
@@ -114,7 +114,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/replication/src/replica/divergence-repair.ts",
     from: "else this.#differingPeers.add(peer);",
     to: "",
-    test: "ops/sim/src/explore/explore.test.ts",
+    test: "ops/sim/src/explore/explore.sized.cpu.slow.test.ts",
   },
   {
     name: "merging: a copy forgets while it is read",
@@ -156,7 +156,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/membership/src/join.ts",
     from: "[...this.#remembered, ...this.#forgotten]",
     to: "[...this.#remembered, ...this.#forgotten.slice(0, 0)]",
-    test: "packages/membership/src/network.test.ts",
+    test: "packages/membership/src/network.cpu.slow.test.ts",
   },
   {
     name: "merging: a departure is written again and again",
@@ -170,7 +170,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/replication/src/replica/member-writes.ts",
     from: "members.isSelfEvicted ?",
     to: "false ?",
-    test: "ops/sim/src/run/few-seeds.test.ts",
+    test: "ops/sim/src/run/few-seeds.sized.cpu.slow.test.ts",
   },
   {
     name: "merging: two newcomers make each other ready",
@@ -184,7 +184,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/database/src/merge/merges.ts",
     from: "if (hlc > horizon) return false;",
     to: "",
-    test: "ops/sim/src/machine/store-suite.test.ts",
+    test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },
   {
     name: "merging: a copy that has lost rows lets a peer merge it",
@@ -198,7 +198,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/database/src/log/tombstone-collector.ts",
     from: "earlyRowIds.size > 0",
     to: "false",
-    test: "ops/sim/src/machine/store-suite.test.ts",
+    test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },
   {
     name: "merging: a delta has a write that a forgotten tombstone would beat",

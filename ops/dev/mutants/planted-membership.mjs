@@ -1,7 +1,7 @@
 /** Planted bugs in membership. */
 const MEMBERSHIP = "packages/membership/src";
-const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
-const SCENARIOS = "ops/scenarios/src/scenarios.test.ts";
+const SEEDS = "ops/sim/src/run/few-seeds.sized.cpu.slow.test.ts";
+const SCENARIOS = "ops/scenarios/src/scenarios.slow.test.ts";
 
 export const PLANTED_MEMBERSHIP = [
   {
@@ -9,7 +9,7 @@ export const PLANTED_MEMBERSHIP = [
     file: `${MEMBERSHIP}/receiver.ts`,
     from: "if (messages.some((each) => this.#isMeantForUs(each, sender)))",
     to: "",
-    test: `${MEMBERSHIP}/network.test.ts`,
+    test: `${MEMBERSHIP}/network.cpu.slow.test.ts`,
   },
   {
     name: "membership: an old copy of a disk answers for the later start",
@@ -51,7 +51,7 @@ export const PLANTED_MEMBERSHIP = [
     file: `${MEMBERSHIP}/periodic-tasks.ts`,
     from: '    outbox.scheduleTask("reconnect", config.reconnectIntervalMs, now);\n    outbox.scheduleTask("reap"',
     to: '    outbox.scheduleTask("reap"',
-    test: `${MEMBERSHIP}/network.test.ts`,
+    test: `${MEMBERSHIP}/network.cpu.slow.test.ts`,
   },
   {
     name: "membership: a refused connection starts no suspicion",

@@ -143,7 +143,7 @@ export const PLANTED_ROUTER = [
     file: `${ROUTER}/merge.ts`,
     from: " && !lacksAwaitedWrite",
     to: "",
-    test: `${VIEW}/link/link.test.ts`,
+    test: `${VIEW}/link/link.cpu.slow.test.ts`,
   },
   {
     name: "a silent region without a route is taken for one that has nothing",

@@ -2,7 +2,7 @@
 const SUMMARY = "packages/border/src";
 const ROUTER = "packages/placement/src";
 const STORE = "packages/database/src";
-const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";
+const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.sized.cpu.slow.test.ts";
 const HISTORIES = "ops/sim/src/explore/tiers/histories.test.ts";
 const AUDIT = `${SUMMARY}/border/index-audit.test.ts`;
 
@@ -12,7 +12,7 @@ export const PLANTED_TIERS = [
     file: `${STORE}/write/object-values.ts`,
     from: "if (update.length === 0 && !evenIfUnchanged) return undefined;",
     to: "if (update.length === 0) return undefined;",
-    test: "ops/sim/src/machine/store-suite.test.ts",
+    test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },
   {
     name: "an app forgets its latest stamp with a row that a local write renames",

@@ -1,11 +1,11 @@
 /** Planted bugs in links and views. */
 const VIEW = "packages/view/src";
-const LINK = `${VIEW}/link/link.test.ts`;
+const LINK = `${VIEW}/link/link.cpu.slow.test.ts`;
 const VIEWS = `${VIEW}/view.test.ts`;
-const LARGE = `${VIEW}/large-apps.test.ts`;
+const LARGE = `${VIEW}/large-apps.cpu.slow.test.ts`;
 const SHARES = `${VIEW}/shares.test.ts`;
 const CATALOG = `${VIEW}/catalog/catalog.test.ts`;
-const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";
+const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.sized.cpu.slow.test.ts";
 const TRAFFIC = "ops/e2e/src/placement/traffic.network.proof.test.ts";
 
 export const PLANTED_VIEW = [

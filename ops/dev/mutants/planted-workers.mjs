@@ -1,7 +1,7 @@
 /** Planted bugs in removals of workers, and in the names of hosts. */
 const STORE = "packages/database/src";
 const RULES = `${STORE}/workers/dropped-rows.test.ts`;
-const HISTORIES = "ops/sim/src/explore/removals/removals.test.ts";
+const HISTORIES = "ops/sim/src/explore/removals/removals.sized.test.ts";
 const ABSENCES = "packages/endpoints/src/absences.test.ts";
 
 export const PLANTED_WORKERS = [

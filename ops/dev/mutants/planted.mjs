@@ -20,9 +20,9 @@ import { PLANTED_WORKERS } from "./planted-workers.mjs";
 import { PLANTED_YEAR } from "./planted-year.mjs";
 
 const STORE = "packages/database/src";
-const FLEET = `${STORE}/proof/fleet.test.ts`;
-const SMALL = `${STORE}/proof/small-scope.test.ts`;
-const OWNERS = `${STORE}/owners/owners.test.ts`;
+const FLEET = `${STORE}/proof/fleet.sized.cpu.slow.test.ts`;
+const SMALL = `${STORE}/proof/small-scope.sized.cpu.slow.test.ts`;
+const OWNERS = `${STORE}/owners/owners.sized.cpu.slow.test.ts`;
 const SCHEMAS = `${STORE}/migration/schema-replication.test.ts`;
 
 export const PLANTED = [
@@ -43,7 +43,7 @@ export const PLANTED = [
     file: `${STORE}/sqlite/transactions.ts`,
     from: "for (const mirror of this.#mirrors) mirror.reload();",
     to: "this.#mirrors[1]?.reload();",
-    test: `${STORE}/proof/faults.int.test.ts`,
+    test: `${STORE}/proof/faults.slow.test.ts`,
   },
   {
     name: "a failed store accepts writes",
@@ -92,14 +92,14 @@ export const PLANTED = [
     file: `${STORE}/sqlite/transactions.ts`,
     from: 'if (this.#db.inTransaction) this.#db.exec("ROLLBACK TO one; RELEASE one");',
     to: 'if (this.#db.inTransaction) this.#db.exec("RELEASE one");',
-    test: `${STORE}/check/decoders.test.ts`,
+    test: `${STORE}/check/decoders.sized.test.ts`,
   },
   {
     name: "a quarantined change is not held",
     file: `${STORE}/apply/remote-applier.ts`,
     from: "origins.markHeld(change.origin, Ranges.of(change.version, change.version), change.hlc, db);",
     to: "if (refusal === undefined) origins.markHeld(change.origin, Ranges.of(change.version, change.version), change.hlc, db);",
-    test: `${STORE}/check/decoders.test.ts`,
+    test: `${STORE}/check/decoders.sized.test.ts`,
   },
   {
     name: "duplicates are applied again",
@@ -134,7 +134,7 @@ export const PLANTED = [
     file: `${STORE}/sqlite/transactions.ts`,
     from: "this.#setDurability(durability);",
     to: 'this.#setDurability("NORMAL");',
-    test: `${STORE}/proof/crash.int.test.ts`,
+    test: `${STORE}/proof/crash.sized.slow.test.ts`,
   },
   {
     name: "rows are committed before their holdings",
@@ -246,14 +246,14 @@ export const PLANTED = [
     file: `${STORE}/log/change-log.ts`,
     from: "const part = Math.max(FIRST_EXTRA_PART, Number(this.#lastPart.get(origin, version)) + 1);",
     to: "const part = 0;",
-    test: "ops/sim/src/machine/store-suite.test.ts",
+    test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },
   {
     name: "a snapshot leaves out tombstones",
     file: `${STORE}/log/snapshot-cursor.ts`,
     from: "end: 3",
     to: "end: 2",
-    test: "ops/sim/src/machine/store-suite.test.ts",
+    test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },
   ...PLANTED_IN_CLUSTERS,
   ...PLANTED_IN_OLD_COPIES,

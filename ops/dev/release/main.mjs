@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 import { layOutDebian, packDebian } from "./debian.mjs";
 import { fetchNode, NODES, prepareNode } from "./nodes.mjs";
 import { CHECKSUMS, packArchive, packClient, packNpm, writeChecksums } from "./packages.mjs";
-import { out, root, run, say } from "./run.mjs";
+import { out, RELEASE_TESTS, root, run, say } from "./run.mjs";
 import { tryArchive } from "./try-archive.mjs";
 import { tryArm64 } from "./try-arm64.mjs";
 import { tryClient } from "./try-client.mjs";
@@ -52,9 +52,8 @@ async function tour(release) {
 /** `npm test` runs on this computer's Node. The packages bring another one, with another SQLite. */
 async function runTests() {
   const bin = join(await prepareNode(DEBIAN_NODE), "bin");
-  const env = { PATH: bin + delimiter + process.env["PATH"], PATINA_SUITE: "release", NO_COLOR: "1" };
-  const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts"];
-  const printed = run(join(bin, "node"), vitest, { env });
+  const env = { PATH: bin + delimiter + process.env["PATH"] };
+  const printed = run(join(bin, "node"), RELEASE_TESTS, { env });
   say(`ok   the tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
 }
 

@@ -29,3 +29,10 @@ export function run(file, args, { env, ...options } = {}) {
 export function say(text) {
   process.stdout.write(`${text}\n`);
 }
+
+/** Node's arguments for the quick and slow tiers, without the fleets and simulations that take most of their time. */
+export const RELEASE_TESTS = [
+  "ops/dev/test.mjs",
+  ..."packages/ regional/src/ global/src/ ops/bench/ ops/cli/ ops/dev/ ops/manual/ ops/testkit/".split(" "),
+  ..."sim/src/explore/ setup/three-jobs setup/dev-fleet".split(" "),
+];

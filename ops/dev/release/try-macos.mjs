@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { root, run, say } from "./run.mjs";
+import { RELEASE_TESTS, root, run, say } from "./run.mjs";
 
 const PROGRAMS = "bash cat cp curl env git id ls mkdir nice node npm pgrep ps rm sed sh tar test zsh".split(" ");
 /** Paths of sockets are short, and a Mac's directory for temporary files takes half of that. It also lies behind a link. */
@@ -23,13 +23,7 @@ export function tryLikeMacos(dir) {
     if (found !== undefined) symlinkSync(join(found, program), join(bin, program));
   }
   const preload = fileURLToPath(new URL("like-macos.cjs", import.meta.url));
-  const env = [
-    `PATH=${bin}`,
-    `TMPDIR=${tmp}`,
-    `NODE_OPTIONS=--require=${preload}`,
-    "PATINA_SUITE=release",
-    "NO_COLOR=1",
-  ];
+  const env = [`PATH=${bin}`, `TMPDIR=${tmp}`, `NODE_OPTIONS=--require=${preload}`, "NO_COLOR=1"];
   const like = (...args) => run("unshare", ["--net", "sh", "-c", ONE_ADDRESS, "sh", "env", ...env, "node", ...args]);
   // A Mac with an old Node would have compiled SQLite under its own name.
   const kind = `${process.arch}-${process.versions.modules}`;
@@ -38,7 +32,7 @@ export function tryLikeMacos(dir) {
   symlinkSync(`linux-${kind}`, compiled);
   try {
     like(join(root, "ops/cli/bin/patina.js"), "tour");
-    const printed = like("node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts");
+    const printed = like(...RELEASE_TESTS);
     say(`ok   the tour and the tests, as on macOS: ${printed.split("\n").at(-1)}`);
   } finally {
     rmSync(compiled);

@@ -20,7 +20,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ["features"],
   ["regional", "global", "restore"],
   ["provisioning"],
-  ["ops/testkit"],
+  ["ops/testkit", "ops/proofs"],
   ["ops"],
 ];
 
@@ -124,7 +124,7 @@ function check(source: Source, complain: (imported: Import) => string | undefine
 
 function unitNamed(module: string): string | undefined {
   const name = /^@patina\/([^/]+)/.exec(module)?.[1];
-  return ["sim", "cli", "bench", "dashboard", "scenarios", "testkit"].includes(name ?? "") ? `ops/${name}` : name;
+  return ["sim", "cli", "bench", "proofs", "scenarios", "testkit"].includes(name ?? "") ? `ops/${name}` : name;
 }
 
 function layerOf(unit: string): number {

@@ -5,14 +5,13 @@
 import ts from "typescript";
 import { findInTree, type Rule } from "./source.js";
 
-/** Programs of Debian's base system. `ops/dev/bare-machine.test.ts` has a PATH with only these and Node. */
+/** Programs of Debian's base system. `ops/dev/bare-machine.slow.test.ts` has a PATH with only these and Node. */
 export const BASE_PROGRAMS = ["bash", "env", "mount", "nice", "nsenter", "sh", "test", "umount", "unshare"] as const;
 
 const STARTERS = new Set(["spawn", "spawnSync", "execFile", "execFileSync", "runCommand"]);
 
 export const testsNeedTheirPrograms: Rule = (source) => {
-  // `skipIf` is for other conditions, such as whether a file system can be mounted.
-  if (!source.isTest || source.text.includes(".skipIf(")) return [];
+  if (!source.isTest) return [];
   const known = new Set([...BASE_PROGRAMS, ...programsNeededIn(source.text)]);
   return findInTree(source, (node) => {
     if (!ts.isCallExpression(node) || !STARTERS.has(node.expression.getText(source.file))) return undefined;

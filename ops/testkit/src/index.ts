@@ -50,5 +50,12 @@ export { SteadyRequests } from "./tools/steady-requests.js";
 export { Terminal } from "./tools/terminal.js";
 export { XdsClient, type XdsOptions } from "./tools/xds-client.js";
 export { ExpectationFailed, expectThat, expectWithin, seconds, succeeds, until } from "./until.js";
-export { buildRelease, commitNamed, hasRelease, LAST_RELEASE, type Release } from "./processes/releases.js";
+export {
+  buildRelease,
+  commitNamed,
+  hasRelease,
+  LAST_RELEASE,
+  needsRelease,
+  type Release,
+} from "./processes/releases.js";
 export { layOutPackage, packageFiles } from "./processes/package-files.js";

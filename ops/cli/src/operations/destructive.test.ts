@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { programFor } from "../program.js";
 
 /** The test that runs each destructive command on a fleet. */
-const TABLE = new URL("../../../e2e/src/commands/destructive.test.ts", import.meta.url);
+const TABLE = new URL("../../../e2e/src/commands/destructive.slow.test.ts", import.meta.url);
 
 function below(command: Command, path: readonly string[]): [string, Command][] {
   return command.commands.flatMap((it) => [[[...path, it.name()].join(" "), it], ...below(it, [...path, it.name()])]);

@@ -102,7 +102,7 @@ async function register(fleet: Fleet, worker: Host, port: number): Promise<(pass
 
 test(
   "a canary gets 5 %, a region with 1 of 12 passing keeps 20 %, and no request fails",
-  { ...skipBecause(LACKING.length > 0 ? `${LACKING.join(", ")} missing` : undefined), timeout: 900_000 },
+  { ...skipBecause(LACKING.length > 0 ? `not installed: ${LACKING.join(", ")}` : undefined), timeout: 900_000 },
   async () => {
     const settings = ({ xds }: Host) => ({ "endpoints.spill": true, xds: { address: xds, anonymous: "read" } });
     const fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1 }, {}, { settings });

@@ -1,11 +1,11 @@
-/** A region that runs for long must stop growing. Set PATINA_SOAK_MINUTES=60 to run this. */
+/** A region that runs for long must stop growing. PATINA_SOAK_MINUTES changes the duration. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setInterval as every } from "node:timers/promises";
 import { Fleet, type Host, openRegion, succeeds, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
-const MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 0);
+const MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 60);
 const ROWS_PER_SECOND = 100;
 /** Rows are deleted after so many seconds. */
 const ROW_SECONDS = 30;
@@ -78,7 +78,7 @@ async function testRestoreAndTakeBase(tester: Host, taker: Host): Promise<void> 
   await taker.client.request("/v1/checkpoints", { method: "POST", timeoutMs: RESTORES_WITHIN_MS });
 }
 
-test.skipIf(MINUTES === 0)(
+test(
   "with writes, deletions, followers and replaced hosts, memory, descriptors and files stop growing",
   { timeout: (2 * MINUTES + 5) * 60_000 },
   async () => {

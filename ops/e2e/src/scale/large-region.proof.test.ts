@@ -1,8 +1,7 @@
-/**
- * As many real agents as two cores carry. Beyond 64 members, changes travel through relays. No other test could run beside them,
- * so set PATINA_LARGE_REGION=1 to run this.
- */
+/** As many real agents as two cores carry. Beyond 64 members, changes travel through relays. */
+import { freemem } from "node:os";
 import { must } from "@patina/base";
+import { skipBecause } from "@patina/base/testing";
 import { Fleet, type Host, NO_CHECKPOINTS, openRegion, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -11,6 +10,7 @@ const LOST = 10;
 const STARTED_AT_ONCE = 10;
 const MINUTE_MS = 60_000;
 const WITHIN_MS = 6 * MINUTE_MS;
+const NEEDS_MEMORY = skipBecause(freemem() > 14e9 ? undefined : "needs 14 GB of free memory");
 
 async function write(member: Host, id: string): Promise<void> {
   const body = { id, app: `app-${member.name.at(-1)}`, worker: member.name, state: "started" };
@@ -38,9 +38,9 @@ async function seenAs(member: Host, state: string): Promise<string[]> {
   return (await member.members()).flatMap((it) => (it.state === state ? it.nodeId : [])).sort();
 }
 
-test.skipIf(process.env["PATINA_LARGE_REGION"] !== "1")(
+test(
   "150 agents form one region, take writes, lose ten members, and end with equal rows",
-  { timeout: 40 * MINUTE_MS },
+  { ...NEEDS_MEMORY, timeout: 40 * MINUTE_MS },
   async () => {
     const fleet = await Fleet.start(openRegion(0, NO_CHECKPOINTS));
     onTestFinished(async () => fleet.stop());

@@ -117,8 +117,3 @@ export const CASES: readonly Case[] = [
   of("lost-store", [], "recovers"),
   of("lost-region", [], "recovers"),
 ];
-
-/** The cases of one of `count` parts, counted from 1. */
-export function partOf(part: number, count: number): Case[] {
-  return CASES.filter((_, at) => at % count === part - 1);
-}

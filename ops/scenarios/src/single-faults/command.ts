@@ -6,18 +6,17 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
 import { buildRelease, hasRelease, LAST_RELEASE, needsRealNetwork, runInSandbox, STRACE } from "@patina/testkit";
-import { type Case, CASES, partOf, TITLES } from "./cases.js";
+import { type Case, CASES, TITLES } from "./cases.js";
 import { type Run, verdictOf } from "./judge.js";
 import type { TableOrder } from "./play.js";
 import { markdownOf } from "./table.js";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
 const RELEASES = ["current", "last", "mixed"] as const;
-const USAGE = `usage: npm run scenarios -- single-faults [--only NAME,…] [--part N/COUNT] [--list] [--release last|mixed]
+const USAGE = `usage: npm run scenarios -- single-faults [--only NAME,…] [--list] [--release last|mixed]
                                           [-o json] [--out FILE] [--keep]
 
   --only      plays these cases; --list prints their names
-  --part      plays one of COUNT parts, which together have every case
   --release   last: everything is of the last release, and the cells are not judged
               mixed: every second host runs the last release's agent and registrar
   -o json     prints the raw results instead of the tables
@@ -26,7 +25,6 @@ const USAGE = `usage: npm run scenarios -- single-faults [--only NAME,…] [--pa
 `;
 const OPTIONS = {
   only: { type: "string" },
-  part: { type: "string", default: "1/1" },
   list: { type: "boolean", default: false },
   release: { type: "string", default: "current" },
   output: { type: "string", short: "o", default: "text" },
@@ -56,13 +54,10 @@ function parseOrder(args: readonly string[]) {
   const release = RELEASES.find((it) => it === values.release);
   if (release === undefined) throw new Error(`there is no release ${values.release}`);
   if (!["text", "json"].includes(values.output)) throw new Error(`there is no output format ${values.output}`);
-  const [, part = 0, count = 0] = (/^(\d+)\/(\d+)$/.exec(values.part) ?? []).map(Number);
-  if (part < 1 || part > count) throw new Error(`there is no part ${values.part}`);
   const only = values.only?.split(",");
   const unknown = only?.find((name) => !CASES.some((it) => it.name === name));
   if (unknown !== undefined) throw new Error(`there is no case ${unknown}`);
-  const cases = partOf(part, count).filter(({ name }) => only?.includes(name) ?? true);
-  if (cases.length === 0) throw new Error(`part ${values.part} has no case to play`);
+  const cases = CASES.filter(({ name }) => only?.includes(name) ?? true);
   // A file that cannot be written should not end the run after its first case.
   if (values.out !== undefined) accessSync(dirname(resolve(values.out)), constants.W_OK);
   return { ...values, release, cases };

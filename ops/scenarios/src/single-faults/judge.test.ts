@@ -1,6 +1,6 @@
 /** From requests to cells, to the verdict, and to the tables. */
 import { expect, test } from "vitest";
-import { CASES, partOf, TITLES } from "./cases.js";
+import { CASES, TITLES } from "./cases.js";
 import {
   cellOf,
   type Client,
@@ -144,8 +144,8 @@ test("each client's requests appear in the column of the host that was hit", () 
   expect(lineOf(mute)).toMatch(/^mute \(fra-2, iad-1, 30 s, 915 requests, load 1\): .*another worker 0 \/ 0 \/ 6;/);
 });
 
-test("every fault has a case, and the parts together have each case once", () => {
+test("every fault has a case, and no two cases share a name", () => {
   expect(new Set(CASES.map(({ fault }) => fault))).toEqual(new Set(Object.keys(TITLES)));
-  const names = [1, 2, 3].flatMap((part) => partOf(part, 3)).map(({ name }) => name);
-  expect(names.toSorted()).toEqual([...new Set(CASES.map(({ name }) => name))].toSorted());
+  const names = CASES.map(({ name }) => name);
+  expect(names).toEqual([...new Set(names)]);
 });

@@ -46,7 +46,7 @@ export const PATHS = [
   "a schema was adopted",
 ] as const;
 
-/** Too rare for a few hundred seeds. `few-seeds.test.ts` reaches them with chosen seeds and plans. */
+/** Too rare for a few hundred seeds. `few-seeds.sized.cpu.slow.test.ts` reaches them with chosen seeds and plans. */
 export const RARER_PATHS = [
   "what a lost node left owing was made up for",
   "rows of a lost node stayed without their version",

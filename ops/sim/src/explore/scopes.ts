@@ -1,4 +1,4 @@
-/** The scopes that can be explored, by name. Every test run explores the smallest ones completely (`explore.test.ts`). */
+/** The scopes that can be explored, by name. Every test run explores the smallest ones completely (`explore.sized.cpu.slow.test.ts`). */
 import type { Scope } from "./choices.js";
 
 const HOUR_MS = 3_600_000;

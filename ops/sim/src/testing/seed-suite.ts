@@ -5,7 +5,7 @@ import { failureText } from "../run/failure.js";
 import { runSeed } from "../run/run-seed.js";
 
 const SEEDS_PER_TEST = 50;
-/** About one seed in a thousand takes it, so `few-seeds.test.ts` has a plan that does. */
+/** About one seed in a thousand takes it, so `few-seeds.sized.cpu.slow.test.ts` has a plan that does. */
 const NEEDS_A_PLAN = "a start was numbered below one that was gone";
 
 /** Includes seed `last`. */

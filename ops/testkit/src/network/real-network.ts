@@ -63,7 +63,7 @@ export class RealNetwork implements FleetNetwork {
 
   /** `env` is for the Node programs of all hosts. The caller starts the name server. */
   constructor(dir: string, env: Environment) {
-    assert(isInSandbox(), "a real network is built in a sandbox: name the file *.network.test.ts, or use runInSandbox");
+    assert(isInSandbox(), "a real network is built in a sandbox: put .network in the file's name, or use runInSandbox");
     assert(fleets < FLEETS_MAX, `a sandbox has at most ${FLEETS_MAX} fleets in its life`);
     if (fleets++ === 0) replaceResolver();
     this.#env = env;

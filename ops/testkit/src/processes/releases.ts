@@ -2,6 +2,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { skipBecause, type SkipOptions } from "@patina/base/testing";
 import { CHECKOUT } from "./programs.js";
 
 export type Release = "b09532c" | "b5eda3d" | "84c443d" | "83e042a2" | "00e4f0f2";
@@ -20,6 +21,11 @@ const QUICK_MARK = "has-quick-sqlite";
 /** False in a copy of the source without its history. */
 export function hasRelease(commit: Release): boolean {
   return spawnSync("git", ["-C", CHECKOUT, "cat-file", "-e", commit]).status === 0;
+}
+
+/** Skips a test that builds this release, if git does not have it. */
+export function needsRelease(commit: Release): SkipOptions {
+  return skipBecause(hasRelease(commit) ? undefined : `not in the git history: ${commit}`);
 }
 
 /** Whether a directory of `buildRelease` has version 0.1.0. */

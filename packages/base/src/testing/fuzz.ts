@@ -4,6 +4,7 @@
  */
 import fc from "fast-check";
 import { AppError } from "../app-error.js";
+import { newSeeds } from "./sized.js";
 
 export interface Parser {
   readonly name: string;
@@ -17,7 +18,7 @@ export interface Parser {
 
 /** With this, each parser is searched for so many seconds, however many runs that makes. */
 const SECONDS = Number(process.env["PATINA_FUZZ_SECONDS"] ?? 0);
-const SEED = Number(process.env["PATINA_FUZZ_SEED"] ?? 1);
+const [SEED = 1] = newSeeds(1);
 /** The options for the test of one parser. */
 export const FUZZ_TEST = { timeout: (SECONDS + 300) * 1000, tags: ["parser"] };
 

@@ -8,10 +8,11 @@ export {
   isInstalled,
   missingPrograms,
   needs,
+  needsAll,
   needsLinux,
   needsOtherUsers,
   skipBecause,
   type SkipOptions,
 } from "./needs.js";
-export { sized } from "./sized.js";
+export { newSeeds, sized, thisPartOf } from "./sized.js";
 export { generateTrace } from "./trace.js";

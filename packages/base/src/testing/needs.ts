@@ -37,7 +37,13 @@ export function needsOtherUsers(): SkipOptions {
   return skipBecause(hasAllIds ? undefined : "needs root on Linux, to act as other users");
 }
 
-/** Skips the test if there is a reason. */
+/** Skips the test for the first of these conditions that is not met. */
+export function needsAll(...conditions: readonly SkipOptions[]): SkipOptions {
+  const reason = conditions.find(({ skip }) => skip)?.meta.skipReason;
+  return { ...skipBecause(reason), tags: [...new Set(conditions.flatMap(({ tags }) => tags))] };
+}
+
+/** Skips the test if there is a reason. For a missing program it must begin with "not installed", which fails CI. */
 export function skipBecause(reason: string | undefined): SkipOptions {
   return { skip: reason !== undefined, meta: reason === undefined ? {} : { skipReason: reason }, tags: [] };
 }

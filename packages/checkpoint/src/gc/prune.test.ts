@@ -1,4 +1,4 @@
-/** What an undisturbed garbage collection deletes, and when. `gc.test.ts` covers races and failures. */
+/** What an undisturbed garbage collection deletes, and when. `gc.sized.slow.test.ts` covers races and failures. */
 import { expect, test } from "vitest";
 import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { chunkKey, claimPrefix, damagedPrefix, manifestKey, trashPrefix } from "../manifest/keys.js";

@@ -10,7 +10,7 @@ import { withScratch } from "../../scratch.js";
 import type { SqlClient, SqlStatement } from "../../subjects/sql-client.js";
 import { SqlAgents } from "../../subjects/sql-agents.js";
 
-/** `PATINA_PROOF=10 npm run proof -- killed-agent` kills it ten times. */
+/** `PATINA_PROOF=10 npm test -- killed-agent.proof` kills it ten times. */
 const KILLS = Number(process.env["PATINA_PROOF"] ?? 1);
 const APPS = 10;
 const WRITES_PER_LIFE = 1500;

@@ -6,7 +6,7 @@ import { afterAll, expect, test } from "vitest";
 import { OwnersWorld, type Wish, type Worker } from "../testing/owners-world.js";
 import { Scratch } from "../testing/scratch-database.js";
 
-/** `PATINA_PROOF=20 npm run proof -- owners` runs twenty times as many histories. */
+/** `PATINA_PROOF=20 npm test -- owners/owners` runs twenty times as many histories. */
 const RUNS = sized(60, 150) * Number(process.env["PATINA_PROOF"] ?? 1);
 const WORKERS = ["a", "b", "c"];
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import { needsLinux } from "@patina/base/testing";
 import { FLAWLESS, Fleet, Observer, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-/** Elsewhere, dev-fleet.test.ts does the three jobs. The hooks do not run if all tests are skipped. */
+/** Elsewhere, dev-fleet.slow.test.ts does the three jobs. The hooks do not run if all tests are skipped. */
 const LINUX = needsLinux("loopback addresses beside 127.0.0.1");
 
 let fleet: Fleet;

@@ -1,4 +1,5 @@
 /** Histories of hosts that went wrong once. Every invariant is checked along the way. The region has the hosts a, b and c, and one router. */
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { type HistoryOptions, HostHistory } from "./history.js";
 import { playRandomHistory } from "./random-history.js";
@@ -285,7 +286,7 @@ test("no healthy machine leaves a list while the disks of most hosts return", as
   expect([lists.filter((it) => !/a-ok.*b-ok.*c-ok/.test(it)), lists.at(-1)]).toEqual([[], "a-ok b-ok c-ok"]);
 });
 
-const SEEDS = process.env["PATINA_PROOF"] === undefined ? 5 : 100;
+const SEEDS = sized(5, 100);
 
 test.each(Array.from({ length: SEEDS }, (_, n) => n + 1))("the history of seed %i violates nothing", async (seed) => {
   const { history, violations } = await playRandomHistory(seed);

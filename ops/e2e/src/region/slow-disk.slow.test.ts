@@ -1,7 +1,7 @@
 /** The main thread answers, so it must not wait for the disk. strace shows which thread of a real agent syncs which file. */
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { isInstalled } from "@patina/base/testing";
+import { needs } from "@patina/base/testing";
 import { type Host, STRACE, syncsIn, until, withTracedSyncs } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -44,7 +44,7 @@ async function writeUntilRestart(writer: Host, apps: number, rowBytes: number, a
   await until(`the log of ${file} starts over`, write, WITHIN_MS);
 }
 
-test.skipIf(!isInstalled(STRACE))("the main thread syncs only its own writes", { timeout: 300_000 }, async () => {
+test("the main thread syncs only its own writes", { ...needs(STRACE), timeout: 300_000 }, async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1 });
   onTestFinished(async () => fleet.stop());
   const [agent, far] = [fleet.host("iad-1"), fleet.host("fra-1")];

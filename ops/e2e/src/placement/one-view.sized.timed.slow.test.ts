@@ -87,7 +87,7 @@ test("a frozen agent holds up no interface, and no query across regions", { time
       fleet.hosts("iad").find((host) => host !== frozen),
       "another agent",
     );
-    // `link.test.ts` holds the link to its times. This limit leaves room for a busy machine.
+    // `link.cpu.slow.test.ts` holds the link to its times. This limit leaves room for a busy machine.
     const observer = await Observer.start(fleet, { at: (host) => host !== frozen, lagMs: 5000 });
     frozen.freeze();
     try {

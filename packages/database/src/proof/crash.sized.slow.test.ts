@@ -8,13 +8,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { holds, Rng } from "@patina/base";
-import { sized } from "@patina/base/testing";
+import { needs, sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { takeImage } from "../files/image.js";
 import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, tornGroups } from "../testing/crash-workload.js";
 import { Scratch, scrubbed } from "../testing/scratch-database.js";
 
-/** `PATINA_PROOF=20 npm run proof -- crash` kills twenty times as often. */
+/** `PATINA_PROOF=20 npm test -- proof/crash` kills twenty times as often. */
 const KILLS = sized(8, 48) * Number(process.env["PATINA_PROOF"] ?? 1);
 const LINES_MAX = 60;
 /** The built program, since a child process cannot run TypeScript. */
@@ -99,13 +99,9 @@ async function onDisk(path: string): Promise<string> {
     .join(";");
 }
 
-const hasStrace = spawnSync("strace", ["-V"]).status === 0;
-if (!hasStrace)
-  process.stdout.write("crash: strace is not here (ops/dev/debian-packages.sh): the write barrier is not checked\n");
-
-test.skipIf(!hasStrace)(
+test(
   "every commit syncs the log between its last write and its acknowledgement, and so does makeDurable",
-  { timeout: 60_000 },
+  needs("strace"),
   () => {
     const [path, trace] = [scratch.newPath(), join(scratch.dir, "trace")];
     const calls = "trace=write,pwrite64,writev,pwritev,fsync,fdatasync";

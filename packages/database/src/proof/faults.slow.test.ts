@@ -9,6 +9,7 @@ import { closeSync, copyFileSync, mkdirSync, openSync, readFileSync, rmSync, wri
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { AppError, type Holdings, Ranges, Rng, type SqlValue } from "@patina/base";
+import { needs, skipBecause } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import type { ReplicatedDatabase } from "../replicated-database.js";
@@ -92,17 +93,15 @@ function mountSmall(name: string, size: string): string {
   mounts.push(at);
   return at;
 }
-afterAll(() => {
-  for (const at of mounts) spawnSync("umount", ["--lazy", at]);
-});
+function unmountAll(): void {
+  for (const at of mounts.splice(0)) spawnSync("umount", ["--lazy", at]);
+}
+afterAll(unmountAll);
 const canMount = mountSmall("probe", "64k") !== "";
-if (!canMount)
-  process.stdout.write("faults: file systems cannot be mounted here: full and read-only disks are not tested\n");
-const hasFiu = spawnSync("fiu-run", []).error === undefined;
-if (!hasFiu)
-  process.stdout.write("faults: fiu-run is not here (ops/dev/debian-packages.sh): I/O errors are not tested\n");
+unmountAll(); // No hook runs if all tests are skipped.
+const NEEDS_MOUNTS = skipBecause(canMount ? undefined : "file systems cannot be mounted here");
 
-test.skipIf(!canMount)("a full disk", { timeout: 60_000 }, async () => {
+test("a full disk", NEEDS_MOUNTS, async () => {
   const [at, path] = [mountSmall("full", "3m"), join(scratch.dir, "full", "state.db")];
   const ballast = join(at, "ballast");
   const { done, failed } = await failedWriter([], path, () => fill(ballast));
@@ -121,7 +120,7 @@ function fill(path: string): void {
   }
 }
 
-test.skipIf(!canMount)("a read-only disk, until it is writable again", () => {
+test("a read-only disk, until it is writable again", NEEDS_MOUNTS, () => {
   const [at, path] = [mountSmall("read-only", "3m"), join(scratch.dir, "read-only", "state.db")];
   const database = openCrashStore(path, 1);
   database.commit([groupWrite("kept", new Rng(2))], CRASH_WALL_MS);
@@ -132,11 +131,11 @@ test.skipIf(!canMount)("a read-only disk, until it is writable again", () => {
   expectRecovered(path, ["kept"]);
 });
 
-test.skipIf(!hasFiu).each([
+test.each([
   ["writing its own", "posix/io/rw/pwrite", 0],
   ["writing what peers send", "posix/io/rw/pwrite", 1],
   ["syncing", "posix/io/sync/fsync", 0.3],
-])("a disk with errors on %s (%s)", { timeout: 60_000 }, async (_what, point, arrivalShare) => {
+])("a disk with errors on %s (%s)", needs("fiu-run", "fiu-ctrl"), async (_what, point, arrivalShare) => {
   const path = scratch.newPath();
   const control = join(scratch.dir, "fiu");
   const enable = (pid: number): void => {

@@ -9,7 +9,7 @@ import { FLEET_SCHEMA, fleetStep, perform, WALL_MS } from "../testing/fleet-step
 import { Fleet } from "../testing/fleet.js";
 import { Scratch } from "../testing/scratch-database.js";
 
-/** `PATINA_PROOF=20 npm run proof -- fleet` runs twenty times as many histories. */
+/** `PATINA_PROOF=20 npm test -- proof/fleet` runs twenty times as many histories. */
 const RUNS = sized(15, 60) * Number(process.env["PATINA_PROOF"] ?? 1);
 const STEPS_MAX = 60;
 const NODES = 3;

@@ -1,0 +1,47 @@
+/** CI leaves out no test of its tiers, and a failure hides no other. */
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+test("for every commit, CI runs the checks, the quick tier, and each lane of the slow tier once", () => {
+  const [main, background] = [read(".ci/run"), read("ops/dev/ci/background.sh")];
+  // The full build comes first, since SQLite would be compiled again after a quick one.
+  expect(main.match(/(?<=^stage ".*" )npm (run )?\S+|(?<=^start_background \d+ ).+|^finish_background/gm)).toEqual([
+    "npm run build",
+    "npm test",
+    "ops/dev/ci/background.sh",
+    "npm run test:slow",
+    "npm run test:slow",
+    "finish_background",
+  ]);
+  expect(main).toContain("\nexport PATINA_ALL_PROGRAMS=1\n");
+  expect(background).toContain("node ops/dev/check.mjs");
+  const lanes = read("ops/dev/vitest.config.ts").match(/\w+(?=: \{ maxWorkers)/g) ?? [];
+  expect((main + background).match(/(?<=--project ')\w+(?=\*')/g)?.toSorted()).toEqual(lanes.toSorted());
+});
+
+const run = (stages: string) =>
+  spawnSync("bash", ["-c", `source ops/dev/ci/stages.sh; ${stages}; report`], { cwd: ROOT, encoding: "utf8" });
+
+test("CI runs the stages after a failed one, and ends with what has failed", () => {
+  const failed = run(
+    "stage one sh -c 'echo FAILED: a test; exit 3'; stage two echo has run; stage three sh -c 'exit 1'",
+  );
+  expect(failed.stdout).toContain("has run");
+  expect(failed.stdout).toMatch(/== failed\none ended with status 3\n {2}FAILED: a test\nthree ended with status 1\n$/);
+  expect([failed.status, run("stage one echo FAILED is only a word here").status]).toEqual([1, 0]);
+});
+
+test("CI ends with the sum of its stages' counts, and reports a failure in the background", () => {
+  const { stdout, status } = run(
+    "start_background 19 sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
+      "finish_background two; stage three echo 5 passed, 1 failed, 0 skipped",
+  );
+  expect(stdout).toMatch(/two ended with status 4\n {2}FAILED: a package\n\n7 passed, 1 failed, 1 skipped\n$/);
+  expect(status).toBe(1);
+});

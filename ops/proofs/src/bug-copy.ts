@@ -1,0 +1,54 @@
+/** The copy of the checkout in which bugs are planted, one at a time. */
+import { execFile } from "node:child_process";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { transformSync } from "rolldown/utils";
+import { copyCheckout } from "./copy-checkout.js";
+import { type PlantedBug, withBug } from "./planted-bug.js";
+
+/** These tests start agents, which run the bundled programs. */
+const WITH_AGENTS = /^ops\/(e2e|scenarios\/src\/year)\//;
+
+export class BugCopy {
+  readonly dir: string;
+  #planted: { readonly file: string; readonly original: string } | undefined;
+  #isBugBundled = false;
+
+  constructor(root: string) {
+    this.dir = copyCheckout(root);
+  }
+
+  /** Removes the previous bug, and plants this one if there is one. */
+  async plant(bug: PlantedBug | undefined): Promise<void> {
+    if (this.#planted !== undefined) this.#write(this.#planted.file, this.#planted.original);
+    this.#planted = undefined;
+    const needsBundles = bug !== undefined && WITH_AGENTS.test(bug.test);
+    if (this.#isBugBundled && !needsBundles) await this.#bundle();
+    this.#isBugBundled = needsBundles;
+    if (bug === undefined) return;
+    const original = readFileSync(join(this.dir, bug.file), "utf8");
+    this.#planted = { file: bug.file, original };
+    this.#write(bug.file, withBug(original, bug));
+    if (needsBundles) await this.#bundle();
+  }
+
+  remove(): void {
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  async #bundle(): Promise<void> {
+    await promisify(execFile)(process.execPath, ["ops/dev/build/bundle.mjs"], { cwd: this.dir });
+  }
+
+  /** Child processes and other packages run the compiled file, so that is written too. */
+  #write(file: string, source: string): void {
+    const { code, errors } = transformSync(file, source, {
+      tsconfig: false,
+      typescript: { onlyRemoveTypeImports: true },
+    });
+    if (errors.length > 0) throw new Error(`${file} does not compile with the bug`, { cause: errors[0] });
+    writeFileSync(join(this.dir, file), source);
+    writeFileSync(join(this.dir, file.replace("/src/", "/dist/").replace(/\.ts$/, ".js")), code);
+  }
+}

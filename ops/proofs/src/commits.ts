@@ -1,0 +1,40 @@
+/** Which code a result speaks for. A commit that only changes the record is no new code, so it counts as its parent. */
+import { spawnSync } from "node:child_process";
+import { RESULTS_FILE } from "./results.js";
+
+const SOURCE = ["--", ".", `:!${RESULTS_FILE}*`];
+const HASH_LENGTH = 12;
+const DIRTY = "-dirty";
+
+/** HEAD's short hash. With uncommitted changes or without git, it has a suffix and so equals no commit. */
+export function currentCommit(root: string): string {
+  const commit = sourceCommit(root, "HEAD") ?? "unknown";
+  return git(root, "status", "--porcelain", ...SOURCE) === "" ? commit : asDirty(commit);
+}
+
+export function isDirty(commit: string): boolean {
+  return commit.endsWith(DIRTY);
+}
+
+export function asDirty(commit: string): string {
+  return isDirty(commit) ? commit : commit + DIRTY;
+}
+
+/** The named commit, and those that descend from it up to HEAD. */
+export function commitsSince(root: string, name: string): Set<string> {
+  const first = sourceCommit(root, name);
+  if (first === undefined || git(root, "merge-base", "--is-ancestor", first, "HEAD") === undefined)
+    throw new Error(`--since takes a commit in the history of HEAD, and "${name}" is none`);
+  const later = git(root, "rev-list", "--ancestry-path", `${first}..HEAD`)?.match(/\w+/g) ?? [];
+  return new Set([first, ...later.map((hash) => hash.slice(0, HASH_LENGTH))]);
+}
+
+function sourceCommit(root: string, name: string): string | undefined {
+  const hash = git(root, "rev-parse", "--verify", "--end-of-options", `${name}^{commit}`);
+  return hash === undefined ? undefined : git(root, "rev-list", "-1", hash, ...SOURCE)?.slice(0, HASH_LENGTH);
+}
+
+function git(root: string, ...args: string[]): string | undefined {
+  const { status, stdout } = spawnSync("git", ["--no-optional-locks", ...args], { cwd: root, encoding: "utf8" });
+  return status === 0 ? stdout.trim() : undefined;
+}

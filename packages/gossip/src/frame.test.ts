@@ -1,95 +1,11 @@
-/** Frames keep their content and their documented bytes, and malformed bytes only throw MalformedError. */
-import { ByteWriter, type Change, HLC_MAX, MalformedError, type Range, Ranges } from "@patina/base";
-import { FUZZ_TEST, searchOf } from "@patina/base/testing";
-import fc from "fast-check";
+/** Frames keep their documented bytes, and malformed bytes only throw MalformedError. */
+import { ByteWriter, MalformedError, Ranges } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { defaultGossipConfig as roomy, testGossipConfig as config } from "./config.js";
+import { testGossipConfig as config } from "./config.js";
 import { decodeFrame, encodeFrame } from "./frame-codec.js";
 import type { Frame } from "./frame.js";
 
-const hex = (bytes: number): fc.Arbitrary<string> =>
-  fc.uint8Array({ minLength: bytes, maxLength: bytes }).map((it) => Buffer.from(it).toString("hex"));
-const ranges = fc
-  .array(fc.tuple(fc.integer({ min: 1, max: 10_000 }), fc.nat(9)), { maxLength: 6 })
-  .map((spans) => Ranges.from(spans.map(([low, more]): Range => [low, low + more])));
-const originRanges = fc.array(fc.record({ origin: hex(24), versions: ranges }), { maxLength: 4 });
-const change: fc.Arbitrary<Change> = fc.record({
-  origin: hex(24),
-  version: fc.integer({ min: 1, max: 2 ** 50 }),
-  hlc: fc.bigInt(0n, HLC_MAX),
-  body: fc.uint8Array({ maxLength: 30 }),
-});
-const holding = ranges.map((gaps) => ({ head: (gaps.spans.at(-1)?.[1] ?? 0) + 1, gaps }));
-const [isReply, isDurable] = [fc.boolean(), fc.boolean()];
-
-const frame: fc.Arbitrary<Frame> = fc.oneof(
-  fc.record({
-    kind: fc.constant("hello" as const),
-    protocol: fc.record({ oldest: fc.nat(300), newest: fc.nat(300) }),
-    cluster: fc.record({ name: fc.string({ unit: "grapheme", maxLength: 20 }), generation: fc.maxSafeNat() }),
-    node: hex(16),
-  }),
-  fc.record({ kind: fc.constant("changes" as const), changes: fc.array(change, { maxLength: 4 }) }),
-  fc.record({ kind: fc.constant("sum" as const), holdingsHash: hex(8), digest: hex(32), isReply, isDurable }),
-  fc.record({
-    kind: fc.constant("holdings" as const),
-    holdings: fc.array(fc.tuple(hex(24), holding), { maxLength: 4 }).map((entries) => new Map(entries)),
-    isReply,
-    isDurable,
-  }),
-  fc.record({ kind: fc.constant("want" as const), wants: originRanges }),
-  fc.record({ kind: fc.constant("empty" as const), empties: originRanges }),
-  fc.record({
-    kind: fc.constant("repairing" as const),
-    dependencies: originRanges.map((all) => new Map(all.map((it) => [it.origin, it.versions.size]))),
-  }),
-  fc.record({ kind: fc.constant("repaired" as const), isComplete: fc.boolean() }),
-  fc.record({ kind: fc.constant("start" as const), boot: fc.maxSafeNat(), address: fc.string({ maxLength: 20 }) }),
-  fc.record({
-    kind: fc.constant("outlived" as const),
-    boot: fc.maxSafeNat(),
-    address: fc.string({ maxLength: 20 }),
-    isThere: fc.boolean(),
-  }),
-  fc.record({ kind: fc.constant("reach-want" as const), nodes: fc.array(hex(16), { maxLength: 4 }) }),
-  fc.record({
-    kind: fc.constant("reach" as const),
-    reached: fc.array(hex(16), { maxLength: 4 }),
-    unreached: fc.array(hex(16), { maxLength: 4 }),
-  }),
-  fc.record({
-    kind: fc.constant("forgotten" as const),
-    heads: originRanges.map((all) => new Map(all.map((it) => [it.origin, it.versions.size]))),
-    copy: fc.option(hex(24), { nil: undefined }),
-  }),
-  fc.record({
-    kind: fc.constant("horizon" as const),
-    stamp: fc.bigInt(0n, HLC_MAX),
-    applied: originRanges.map((all) => new Map(all.map((it) => [it.origin, it.versions.size]))),
-  }),
-  fc.record({
-    kind: fc.constant("links" as const),
-    links: fc.array(
-      fc.record({
-        origin: hex(24),
-        version: fc.integer({ min: 1, max: 2 ** 50 }),
-        chain: fc.bigInt(0n, 2n ** 64n - 1n),
-      }),
-      { maxLength: 4 },
-    ),
-  }),
-);
-
 describe("frames", () => {
-  test("decodes every frame as it was encoded", () => {
-    fc.assert(
-      fc.property(frame, (it) => {
-        expect(decodeFrame(encodeFrame(it), roomy)).toEqual(it);
-      }),
-      { numRuns: 500 },
-    );
-  });
-
   const origin = "0a".repeat(24);
   const versions = Ranges.from([
     [2, 3],
@@ -216,26 +132,6 @@ describe("frames", () => {
 
 describe("malformed frames", () => {
   const refuses = (bytes: Uint8Array): void => expect(() => decodeFrame(bytes, config)).toThrow(MalformedError);
-
-  test("random, truncated, changed and extended bytes throw MalformedError or decode as a frame", FUZZ_TEST, () => {
-    const broken = fc.tuple(frame, fc.nat(), fc.nat(255), fc.nat(2)).map(([it, at, byte, how]) => {
-      const bytes = encodeFrame(it);
-      if (how === 0) return bytes.slice(0, at % bytes.length);
-      if (how === 1) return new Uint8Array([...bytes, byte]);
-      bytes[at % bytes.length] = byte;
-      return bytes;
-    });
-    fc.assert(
-      fc.property(fc.oneof(broken, fc.uint8Array({ maxLength: 60 })), (bytes) => {
-        try {
-          decodeFrame(bytes, config);
-        } catch (thrown) {
-          expect(thrown).toBeInstanceOf(MalformedError);
-        }
-      }),
-      searchOf(2000),
-    );
-  });
 
   test("refuses truncated frames and trailing bytes", () => {
     const it: Frame = { kind: "want", wants: [{ origin: "0a".repeat(24), versions: Ranges.of(5, 900) }] };

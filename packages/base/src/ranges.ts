@@ -33,10 +33,19 @@ export class Ranges {
     return out.length === 0 ? Ranges.empty : new Ranges(out);
   }
 
-  /** Parses the output of `toString`. Do not pass it external input, because invalid text is treated as a bug. */
+  /** Parses the output of `toString`. Invalid text is treated as a bug, so check external input with `isText`. */
   static parse(text: string): Ranges {
     const spans = text === "" ? [] : text.split(",").map((span) => span.split("-").map(Number));
     return Ranges.from(spans.map(([low = Number.NaN, high = low]): Range => [low, high]));
+  }
+
+  /** Whether `text` is a list such as `1-4,7` of integers from 1 to `max`. The list may be empty. */
+  static isText(text: string, max: number): boolean {
+    if (text === "") return true;
+    return text.split(",").every((span) => {
+      const [, low, high = low] = /^(\d{1,16})(?:-(\d{1,16}))?$/.exec(span) ?? [];
+      return Number(low) >= 1 && Number(low) <= Number(high) && Number(high) <= max;
+    });
   }
 
   /** The number of integers in the set. */

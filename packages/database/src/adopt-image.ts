@@ -12,7 +12,7 @@ import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
 import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
 import { ReplicatedDatabase } from "./replicated-database.js";
-import { assertClusterAndDigest, assertRowsMatchDigest, damaged, inImage } from "./image-checks.js";
+import { assertClusterAndDigest, assertRowsMatchDigest, corruptionAsDamage, damaged, inImage } from "./image-checks.js";
 
 export interface AdoptImage {
   readonly cluster: string;
@@ -43,6 +43,14 @@ const ERASED_AT_ONCE = 5000;
  * caller must then discard the file. The error's detail `part` is 0 for the image, 1 for the first delta, and so on.
  */
 export function adoptImage(imagePath: string, options: AdoptImage): void {
+  try {
+    applyAndVerify(imagePath, options);
+  } catch (thrown) {
+    throw corruptionAsDamage(thrown);
+  }
+}
+
+function applyAndVerify(imagePath: string, options: AdoptImage): void {
   const { cluster, digest, deltas = [] } = options;
   // This check is quick, because it compares only the digest that the file has recorded, and reads no rows.
   inImage(imagePath, (image) => assertClusterAndDigest(image, { cluster, digest }));

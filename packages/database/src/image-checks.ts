@@ -41,9 +41,30 @@ export function assertClusterAndDigest(image: Database, expected: { cluster: str
 export function assertRowsMatchDigest(image: Database): void {
   const check = image.pragma("quick_check(1)", { simple: true });
   if (check !== "ok") throw damaged(`quick_check says ${String(check)}`);
-  const [finding] = scrub(image);
+  const [finding] = scrubOrReportDamage(image);
   if (finding === undefined) return;
   throw damaged(`the rows of ${finding.table} (bucket ${finding.bucket}) do not add up to its digest`);
+}
+
+/** The scrub cannot finish if a column is missing or a stored id is invalid. Both are damage, but an I/O error is not. */
+function scrubOrReportDamage(image: Database): ReturnType<typeof scrub> {
+  try {
+    return scrub(image);
+  } catch (thrown) {
+    if (thrown instanceof AppError || (thrown instanceof Database.SqliteError && thrown.code !== "SQLITE_ERROR"))
+      throw thrown;
+    throw damaged(`its rows cannot be read: ${messageOf(thrown)}`);
+  }
+}
+
+/**
+ * Converts SQLite's report of a corrupt file to `checkpoint-damaged`. Other errors, such as a full disk, are returned
+ * unchanged, because they are no reason to fall back to an older checkpoint.
+ */
+export function corruptionAsDamage(thrown: unknown): unknown {
+  const cause = thrown instanceof AppError ? thrown.cause : thrown;
+  const isCorrupt = cause instanceof Database.SqliteError && /^SQLITE_(CORRUPT|NOTADB)/.test(cause.code);
+  return isCorrupt ? damaged(`the image cannot be read: ${messageOf(cause)}`) : thrown;
 }
 
 export function damaged(what: string, part = IMAGE_PART): AppError {

@@ -14,9 +14,11 @@ import {
   type Change,
   changeBytes,
   type EmptyVersions,
+  MalformedError,
   type OriginId,
   Ranges,
   readChange,
+  VERSION_MAX,
   writeChange,
 } from "@patina/base";
 
@@ -50,7 +52,9 @@ export function decodePart(bytes: Uint8Array): DeltaPart {
   const empties: EmptyVersions[] = [];
   if (reader.u8() === WITH_EMPTIES) {
     const origin: OriginId = reader.hex(ORIGIN_DIGITS);
-    empties.push({ origin, versions: Ranges.parse(reader.text(RANGES_TEXT_MAX)) });
+    const text = reader.text(RANGES_TEXT_MAX);
+    if (!Ranges.isText(text, VERSION_MAX)) throw new MalformedError("an invalid list of versions");
+    empties.push({ origin, versions: Ranges.parse(text) });
   }
   return { changes, empties };
 }

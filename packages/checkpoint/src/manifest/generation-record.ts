@@ -11,7 +11,7 @@ import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
 import { damaged, damageError, type Finding, missing } from "./damage.js";
 import { generationKey } from "./keys.js";
-import { checksumStatusOf, tryParseJsonText } from "./record-text.js";
+import { checksumStatusOf, timeSchema, tryParseJsonText } from "./record-text.js";
 import { readSpare, validTextsOf } from "./spare.js";
 
 const generationSchema = z.object({
@@ -25,7 +25,7 @@ const generationSchema = z.object({
   manifestId: z.string().nullable(),
   /** A timestamp in decimal. All writes in this generation have greater timestamps. */
   floor: z.string().regex(/^\d{1,20}$/),
-  atMs: z.number().int().nonnegative(),
+  atMs: timeSchema,
   by: z.string(),
   /** The JSON state that the restore command needs to resume after an interruption. Agents do not read it. */
   resume: z.string().optional(),

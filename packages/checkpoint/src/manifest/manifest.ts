@@ -4,7 +4,7 @@
  * overwritten, so a checkpoint exists if and only if its manifest does. Its id contains the hash of its content, so any
  * change is detected.
  */
-import { AppError, type Holdings, messageOf, type OriginId } from "@patina/base";
+import { AppError, type Holdings, messageOf, type OriginId, Ranges, VERSION_MAX } from "@patina/base";
 import { z } from "zod";
 import { CHUNK_BYTES_MAX, STORED_BYTES_MAX } from "../limits.js";
 import type { ObjectStore } from "../object-store.js";
@@ -24,7 +24,7 @@ const hex = z.string().regex(/^([0-9a-f]{2})+$/);
 /** The id of a database that writes to the cluster. */
 const origin = z.string().regex(/^[0-9a-f]{48}$/);
 /** A list of numbers and ranges, such as `1-4,7`. It may be empty. */
-const spans = z.string().regex(/^(\d{1,16}(-\d{1,16})?(,\d{1,16}(-\d{1,16})?)*)?$/);
+const spans = z.string().refine((text) => Ranges.isText(text, VERSION_MAX), "Invalid list of versions");
 
 export const holdingsSchema = z.record(origin, spans);
 
@@ -177,8 +177,8 @@ function verifiedContent(key: string, id: string, bytes: Uint8Array): Readonly<R
   const { takenAtMs, generation, level } = rest;
   // These fields are not validated yet. If one is damaged, the computed id simply fails to match.
   const computed = idOf(rest, {
-    takenAtMs: Number(takenAtMs),
-    generation: Number(generation),
+    takenAtMs: typeof takenAtMs === "number" ? takenAtMs : Number.NaN,
+    generation: typeof generation === "number" ? generation : Number.NaN,
     level: typeof level === "string" ? level : "no-level",
   });
   if (computed !== id) throw damageError(damaged(key, `content ${id}`, `content ${computed}`));

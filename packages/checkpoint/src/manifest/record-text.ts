@@ -10,6 +10,9 @@ import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical
 
 const objectSchema = z.record(z.string(), z.json());
 
+/** A time in milliseconds. The limit is that of `Date`, which throws when it formats a later time. */
+export const timeSchema = z.number().int().nonnegative().max(8.64e15);
+
 /** Stands for the text of a record that is archived or fails authentication. It is invalid JSON, like other damage. */
 export const UNREADABLE_TEXT = "";
 
@@ -49,13 +52,11 @@ export function withChecksum(record: Readonly<Record<string, Json | undefined>>)
 
 /** Verifies a record's checksum. `none` means that the record has no checksum. Invalid JSON counts as `wrong`. */
 export function checksumStatusOf(text: string): "right" | "wrong" | "none" {
-  const record = objectSchema.safeParse(tryParseJsonText(text)).data;
-  if (record === undefined) return "wrong";
-  const { sha256, ...rest } = record;
-  if (sha256 === undefined) return "none";
   try {
+    const { sha256, ...rest } = objectSchema.parse(JSON.parse(text));
+    if (sha256 === undefined) return "none";
     return sha256 === sha256Hex(canonicalJson(rest)) ? "right" : "wrong";
   } catch {
-    return "wrong"; // The damage has produced a number that is not a safe integer.
+    return "wrong"; // The text is not a JSON object, is nested too deeply, or has a number that is not a safe integer.
   }
 }

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.js";
-import { tryParseJsonText, readRecordText } from "../manifest/record-text.js";
+import { timeSchema, tryParseJsonText, readRecordText } from "../manifest/record-text.js";
 import type { ObjectStore } from "../object-store.js";
 
 /** How many of a base's newest proofs are tried in order to find an intact one. */
@@ -21,7 +21,7 @@ const proofSchema = z.object({
   /** The checkpoint that was restored: the base, or a delta with everything that it depends on. */
   checkpoint: z.string(),
   /** By the store's clock. */
-  atMs: count,
+  atMs: timeSchema,
   /** The node that restored it. */
   by: z.string(),
   /** From the first request to the checked database. */

@@ -3,7 +3,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { chanceComesFromEntropy, inputsComeThroughPrograms, timeComesFromTheClock } from "./tidy/ambient.js";
+import { chanceComesFromEntropy, timeComesFromTheClock } from "./tidy/ambient.js";
 import { filesChangeDurably, needlessExceptions } from "./tidy/durable.js";
 import { twoWayFolders } from "./tidy/folders.js";
 import {
@@ -15,12 +15,11 @@ import {
   storesOpenInOneFile,
 } from "./tidy/imports.js";
 import {
-  filesAreShort,
   filesOpenWithAComment,
-  functionsAreShort,
   namesSaySomething,
-  nothingIsLeftOver,
   onlyTablesSkipFormatting,
+  testFunctionsAreShort,
+  testsAreNotDisabledIndirectly,
 } from "./tidy/shape.js";
 import { livenessHasOneRule } from "./tidy/liveness.js";
 import { testsBringTheirData, testsNeedTheirPrograms } from "./tidy/programs.js";
@@ -187,18 +186,6 @@ const HOUSE_RULES: readonly Held[] = [
     good: [["packages/system/src/entropy.ts", `import { randomBytes } from "node:crypto";`]],
   },
   {
-    sentence: "arguments and environment are read by the programs only",
-    rule: inputsComeThroughPrograms,
-    bad: [
-      [STORE, `const a = process.env;`],
-      ["regional/src/tier.ts", `const a = process.argv[2];`],
-    ],
-    good: [
-      ["regional/src/main.ts", `const a = process.argv[2];`],
-      ["ops/cli/src/main.ts", `const a = process.env;`],
-    ],
-  },
-  {
     sentence: "a test that runs a program is skipped where that is not installed",
     rule: testsNeedTheirPrograms,
     bad: [
@@ -219,15 +206,6 @@ const HOUSE_RULES: readonly Held[] = [
     good: [["ops/e2e/src/testing/consul-replay.ts", `join(CHECKOUT, "../shared/data/consul");`]],
   },
   {
-    sentence: "a file has at most 400 lines, without its comments",
-    rule: filesAreShort,
-    bad: [
-      [STORE, line.repeat(401)],
-      [STORE, "/* Why. */ let a; // Why.\n".repeat(401)],
-    ],
-    good: [[STORE, `/**\n * Why.\n */\n${`// Why.\n${line}`.repeat(400)}`]],
-  },
-  {
     sentence: "only tables of data are exempt from formatting",
     rule: onlyTablesSkipFormatting,
     bad: [
@@ -246,15 +224,15 @@ const HOUSE_RULES: readonly Held[] = [
     ],
   },
   {
-    sentence: "a function has at most 70 lines",
-    rule: functionsAreShort,
+    sentence: "a function in a test file has at most 70 lines",
+    rule: testFunctionsAreShort,
     bad: [
-      [STORE, `function a() {\n${line.repeat(70)}}`],
-      [STORE, `class A {\n  b() {\n${line.repeat(70)}}\n}`],
-      [STORE, `const a = () => {\n${line.repeat(70)}};`],
+      [TEST, `function a() {\n${line.repeat(70)}}`],
+      [TEST, `class A {\n  b() {\n${line.repeat(70)}}\n}`],
+      [TEST, `const a = () => {\n${line.repeat(70)}};`],
     ],
     good: [
-      [STORE, `function a() {\n${line.repeat(68)}}`],
+      [TEST, `function a() {\n${line.repeat(68)}}`],
       ["packages/database/src/commit.test.ts", `describe("a", () => {\n${line.repeat(90)}});`],
     ],
   },
@@ -279,25 +257,13 @@ const HOUSE_RULES: readonly Held[] = [
     ],
   },
   {
-    sentence: "nothing is left over",
-    rule: nothingIsLeftOver,
+    sentence: "no test is disabled in a way that oxlint misses",
+    rule: testsAreNotDisabledIndirectly,
     bad: [
-      [STORE, `// TODO: later`],
-      [STORE, `/* FIXME */`],
-      [STORE, `// @ts-ignore\nlet a;`],
-      [STORE, `test.only("a", b);`],
-      [STORE, `describe.concurrent.skip("a", b);`],
-      [STORE, `const a = b as any;`],
-      [STORE, `function a(b: any[]) {}`],
-      [STORE, `try { a(); } catch {}`],
-      [STORE, `console.log(a);`],
+      [TEST, `test.concurrent.fails("a", b);`],
+      [TEST, `const a = b ? test : test.skip;`],
     ],
-    good: [
-      [STORE, `const a = "TODO";\nconst b = \`FIXME \${a} XXX\`;`],
-      [STORE, `test.skipIf(a)("b", c);\niterator.skip(1);`],
-      [STORE, `try { a(); } catch { /* Gone already. */ }`],
-      ["ops/cli/src/main.ts", `console.log(a);`],
-    ],
+    good: [[TEST, `test.skipIf(a)("b", c);\niterator.skip(1);`]],
   },
 ];
 

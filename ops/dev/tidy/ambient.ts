@@ -1,15 +1,12 @@
 /**
  * Hidden inputs. Only two files of `system` read the clock and draw random numbers, and only drivers and programs call them:
- * libraries take both as arguments, so a run can be replayed from a seed. Only programs read arguments and environment.
+ * libraries take both as arguments, so a run can be replayed from a seed.
  */
 import ts from "typescript";
 import { findInTree, type Rule, type Source } from "./source.js";
 
 const CLOCK = "packages/system/src/clock.ts";
 const ENTROPY = "packages/system/src/entropy.ts";
-const PROGRAMS = new Set(["regional/src/main.ts", "global/src/main.ts", "ops/sim/src/main.ts"]);
-/** Reads a fixed list of variables that belong to the host, and not to Patina. */
-const HOST_SETTINGS = "packages/system/src/host-settings.ts";
 
 /** Units that may import the clock and real randomness, beside the tools in `ops/`. */
 const DRIVERS = new Set([
@@ -51,15 +48,6 @@ export const chanceComesFromEntropy: Rule = (source) => {
     if (isImportedByLibrary(source, node, DRAWS)) return "take it as an argument, as libraries do";
     const isChance = dotted(node) === "Math.random" || (ts.isIdentifier(node) && CHANCE.test(node.text));
     return isChance ? `take it from ${ENTROPY} or a seeded Rng, not from ${node.getText(source.file)}` : undefined;
-  });
-};
-
-export const inputsComeThroughPrograms: Rule = (source) => {
-  if (PROGRAMS.has(source.path) || source.path === HOST_SETTINGS || isTool(source.unit) || source.isTest) return [];
-  return findInTree(source, (node) => {
-    const name = dotted(node);
-    if (name !== "process.env" && name !== "process.argv") return undefined;
-    return `take it as an argument: only the programs read ${name}`;
   });
 };
 

@@ -1,27 +1,17 @@
-/** The form of a file: its size, its names, an opening comment, and no leftovers. */
+/** The rules for the form of a file that oxlint cannot express. The others are in `ops/dev/oxlint.json`. */
 import ts from "typescript";
-import { type Finding, findInTree, lineOf, type Rule, type Source, textWithoutLiterals } from "./source.js";
+import { findInTree, lineOf, type Rule, textWithoutLiterals } from "./source.js";
 
-const FILE_LINES_MAX = 400;
 const FUNCTION_LINES_MAX = 70;
 /** Comments on lines of their own. They do not count, so that nobody shortens them to meet the limit. */
 const COMMENT_LINES = /^ *(\/\/.*|\/\*((?!\*\/)[^])*\*\/)\n/gm;
+const DISABLED_INDIRECTLY = /\b(test|it|describe|suite|bench)(\.\w+)*\.(fails\b|(only|skip|todo)\b(?!\())/g;
 const EMPTY_NAMES = new Set(["util", "utils", "helper", "helpers", "common", "manager", "types", "misc", "shared"]);
 
-const LEFTOVERS: readonly (readonly [RegExp, string])[] = [
-  [/\b(TODO|FIXME|XXX|HACK)\b/g, "do it now, or describe the limit in a sentence"],
-  [/@ts-(ignore|nocheck)\b/g, "fix the type, or say why with @ts-expect-error"],
-  [/\b(test|it|describe|suite|bench)(\.\w+)*\.(only|skip|todo|fails)\b/g, "run the test, or give it a skipIf"],
-];
-
-export const filesAreShort: Rule = (source) => {
-  const lines = textWithoutLiterals(source).replaceAll(COMMENT_LINES, "").trimEnd().split("\n").length;
-  if (lines <= FILE_LINES_MAX) return [];
-  return [{ line: FILE_LINES_MAX, say: `split it by job: ${lines} lines without comments, at most ${FILE_LINES_MAX}` }];
-};
-
-export const functionsAreShort: Rule = (source) =>
+/** Oxlint limits the functions of all other files. It cannot exempt the body of a `describe`. */
+export const testFunctionsAreShort: Rule = (source) =>
   findInTree(source, (node) => {
+    if (!source.path.endsWith(".test.ts")) return undefined;
     if (!ts.isFunctionLike(node) || !("body" in node) || node.body === undefined || isSuite(node)) return undefined;
     const lines = node.getText(source.file).replaceAll(COMMENT_LINES, "").split("\n").length;
     return lines > FUNCTION_LINES_MAX
@@ -39,7 +29,12 @@ export const filesOpenWithAComment: Rule = (source) => {
   return /^\/[/*]/.test(opening) ? [] : [{ line: 1, say: "open with a comment: what this is and why it exists" }];
 };
 
-export const nothingIsLeftOver: Rule = (source) => [...leftoverWords(source), ...leftoverNodes(source)];
+/** Oxlint finds direct calls of modifiers such as `.skip`. It misses their use as values, and `.fails`. */
+export const testsAreNotDisabledIndirectly: Rule = (source) =>
+  [...textWithoutLiterals(source).matchAll(DISABLED_INDIRECTLY)].map((match) => ({
+    line: lineOf(source, match.index),
+    say: `${match[0]}: run the test, or give it a skipIf`,
+  }));
 
 /** A table is a constant whose value is an array or an object. Its comment stands on the line before it. */
 export const onlyTablesSkipFormatting: Rule = (source) =>
@@ -49,27 +44,6 @@ export const onlyTablesSkipFormatting: Rule = (source) =>
       say: "let the formatter break these lines: only a table of data is exempt",
     }),
   );
-
-function leftoverWords(source: Source): Finding[] {
-  const text = textWithoutLiterals(source);
-  return LEFTOVERS.flatMap(([pattern, say]) =>
-    [...text.matchAll(pattern)].map((match) => ({ line: lineOf(source, match.index), say: `${match[0]}: ${say}` })),
-  );
-}
-
-function leftoverNodes(source: Source): Finding[] {
-  return findInTree(source, (node) => {
-    if (node.kind === ts.SyntaxKind.AnyKeyword) return "any: use unknown and narrow it, or name the type";
-    if (ts.isCatchClause(node) && isBlank(source, node.block)) return "empty catch: handle it, or say why it is right";
-    if (source.unit.startsWith("ops/") || !ts.isPropertyAccessExpression(node)) return undefined;
-    const isConsole = ts.isIdentifier(node.expression) && node.expression.text === "console";
-    return isConsole ? `console.${node.name.text}: return it, or emit an event` : undefined;
-  });
-}
-
-function isBlank(source: Source, block: ts.Block): boolean {
-  return /^\{\s*\}$/.test(block.getText(source.file));
-}
 
 /** The body of a `describe` is a list of tests, not one long function. */
 function isSuite(node: ts.Node): boolean {

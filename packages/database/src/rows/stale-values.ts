@@ -53,8 +53,8 @@ export function eraseStaleValues(row: PendingRow, isStale: (column: string) => b
 }
 
 /**
- * Extends `todo`, the operation that will store the row, so that it also writes the columns with these indexes. An
- * insert already writes all columns.
+ * Extends the operation that will store the row, so that it also writes the columns with these indexes. An insert
+ * already writes all columns.
  */
 function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): PendingRow["todo"] {
   if (todo === "insert") return todo;

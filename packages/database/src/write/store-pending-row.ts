@@ -1,7 +1,7 @@
 /**
  * Stores one row of a local write in its table (`rows`), with the timestamp that replication needs (`clock`).
  *
- * `todo` says how much work is left. A row that a client sent as an object must normally still be inserted, updated or
+ * The remaining work varies. A row that a client sent as an object must normally still be inserted, updated or
  * deleted. If the client sent SQL, the table already has the result, and only the timestamp is missing.
  */
 import type { SqlValue } from "@patina/base";
@@ -12,7 +12,7 @@ export function storeValues({ rows, key, todo }: PendingRow, values: readonly Sq
   const listsChangedColumns = typeof todo === "object";
   if (listsChangedColumns) rows.update(key, todo.update, values, clock);
   else if (todo === "insert") rows.upsert(key, values, clock);
-  else rows.setClock(key, clock); // `todo` is "stamp": the table already has the values.
+  else rows.setClock(key, clock); // For "stamp", the table already has the values.
 }
 
 export function storeDeletion({ rows, key, keyBytes, todo, appBefore }: PendingRow, clock: Clock): void {

@@ -10,7 +10,7 @@ const LONG = { timeout: 600_000 };
 
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await Fleet.start({ hosts: { global: 1, iad: 3, syd: 1 }, machines: 4 });
+  fleet = await Fleet.start({ hosts: { global: 1, iad: 3, syd: 1 }, machines: 4, spawnSetup: true });
   await fleet.machines.spread("web", 996, [fleet.host("iad-3")]);
   await outputOf(fleet.provision("list"));
 }, 180_000);

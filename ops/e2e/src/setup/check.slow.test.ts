@@ -20,7 +20,7 @@ interface Report {
 type Config = Record<string, unknown> & Record<"cluster" | "gossip" | "api" | "checkpoint", Record<string, unknown>>;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 1, iad: 2 });
+  fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { spawnSetup: true });
   home = mkdtempSync(join(tmpdir(), "patina-check-"));
   await fleet.client("iad-1").transact([["INSERT INTO machines (id, app, worker) VALUES ('m', 'a', 'iad-1')"]]);
   await fleet.client("iad-1").request("/v1/checkpoints", { method: "POST" });

@@ -11,7 +11,7 @@ import { checkpointOf } from "../testing/undoing.js";
 const options = { ...skipBecause(hasSystemd() ? "join would install units here" : undefined), timeout: 180_000 };
 
 test("it starts the agent again for a rollback, and stops it on a signal", options, async () => {
-  const fleet = await startQuietFleet({ global: 1, iad: 1 });
+  const fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { spawnSetup: true });
   onTestFinished(async () => fleet.stop());
   const [host, file] = [fleet.host("iad-1"), join(fleet.dir, "again.machine")];
   const checkpoint = await checkpointOf(fleet);

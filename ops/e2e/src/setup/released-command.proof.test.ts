@@ -73,7 +73,7 @@ describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined :
   let fleet: Fleet;
 
   beforeAll(async () => {
-    fleet = await startQuietFleet({ global: 1, iad: 1 });
+    fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { spawnSetup: true });
     await fleet.machines.start([{ app: "web", worker: fleet.host("iad-1") }]);
     await until("web is resolved", async () => (await fleet.patina("apps", "resolve", "web")).status === 0, 30_000);
     await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));

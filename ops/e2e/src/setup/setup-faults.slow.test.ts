@@ -14,7 +14,7 @@ const SKIPPED_SECONDS = 2;
 let fleet: Fleet;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 3 }, SCHEDULED);
+  fleet = await startQuietFleet({ iad: 3 }, SCHEDULED, { spawnSetup: true });
 }, 90_000);
 
 afterAll(async () => fleet.stop());

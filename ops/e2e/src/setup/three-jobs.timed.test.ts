@@ -9,7 +9,7 @@ const LINUX = needsLinux("loopback addresses beside 127.0.0.1");
 let fleet: Fleet;
 
 beforeAll(async () => {
-  fleet = await Fleet.start({ hosts: { global: 1, iad: 2, fra: 1 }, machines: 6 });
+  fleet = await Fleet.start({ hosts: { global: 1, iad: 2, fra: 1 }, machines: 6, spawnSetup: true });
 });
 afterAll(async () => fleet.stop());
 

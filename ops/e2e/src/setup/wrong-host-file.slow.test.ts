@@ -12,7 +12,7 @@ const SLOW = { timeout: 60_000 };
 let fleet: Fleet;
 let host: Host;
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 1 });
+  fleet = await startQuietFleet({ iad: 1 }, {}, { spawnSetup: true });
   host = fleet.host("iad-1");
 });
 afterAll(async () => fleet.stop());

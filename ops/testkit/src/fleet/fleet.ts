@@ -23,6 +23,7 @@ import { Machines } from "./machines.js";
 import type { FleetOptions, HostOptions } from "./options.js";
 import { Provisioning } from "./provisioning.js";
 import { S3Store } from "./s3-store.js";
+import { SetupCommands } from "./setup-commands.js";
 
 export const DEFAULT_APP = "web";
 const DEFAULT_HOSTS = { global: 2, iad: 3, fra: 2 };
@@ -45,6 +46,7 @@ export class Fleet {
   readonly #options: FleetOptions;
   readonly #network: FleetNetwork;
   readonly #conditions: ConditionsFile;
+  readonly #commands: SetupCommands;
   readonly #provisioning: Provisioning;
   readonly #stopped = new AbortController();
   readonly #hosts = new Set<Host>();
@@ -58,8 +60,8 @@ export class Fleet {
     this.#network = network;
     this.#conditions = conditions;
     this.installed = options.installed ?? CHECKOUT;
-    const madeBy = options.madeBy ?? this.installed;
-    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), network.ports, conditions, madeBy);
+    this.#commands = new SetupCommands(conditions, options);
+    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), network.ports, this.#commands);
     mkdirSync(join(dir, "checkpoints"));
   }
 
@@ -98,7 +100,7 @@ export class Fleet {
   async stop(): Promise<void> {
     if (this.stopped.aborted) return;
     this.#stopped.abort();
-    await Promise.all(this.hosts().map(async (host) => host.killPrograms()));
+    await Promise.all([this.#commands.close(), ...this.hosts().map(async (host) => host.killPrograms())]);
     await this.#store?.server.stop();
     await this.#network.close?.();
     for (const { api } of this.#hosts) forgetAgent(api);
@@ -364,7 +366,7 @@ export class Fleet {
 
   /** Makes new hosts with today's `patina fleet` from now on, in a fleet that an earlier release has made. */
   upgradeCommand(): void {
-    this.#provisioning.use(this.installed);
+    this.#commands.upgrade();
   }
 
   /** The fleet's time, in Unix ms. */

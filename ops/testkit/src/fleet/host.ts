@@ -132,8 +132,12 @@ export class Host extends Agent {
 
   /** Like `join`, with the command of the release in this directory. */
   async joinAs(release: string, args: readonly string[]): Promise<CommandResult> {
-    const places = ["--etc", this.etc, "--data", this.disk];
-    return this.run([process.execPath, patinaIn(release), "join", ...args, ...places, "--no-start"]);
+    return this.run([process.execPath, patinaIn(release), ...this.joinArguments(args)]);
+  }
+
+  /** The arguments of a `patina` command that joins with this host's directories, and starts nothing. */
+  joinArguments(args: readonly string[]): string[] {
+    return ["join", ...args, "--etc", this.etc, "--data", this.disk, "--no-start"];
   }
 
   /** Runs a command on this host, and waits for its end. */

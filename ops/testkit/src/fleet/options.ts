@@ -24,6 +24,8 @@ export interface FleetOptions {
   readonly release?: string;
   /** The directory of the installed package, which has today's agents and command. Default: this checkout. */
   readonly installed?: string;
+  /** Runs every set-up command in its own process, as the tests of set-up do. Default: only those that need one. */
+  readonly spawnSetup?: boolean;
   /** The fleet's clocks start so far back. TLS keeps the real time, and accepts what is issued until skips have caught up with it. */
   readonly daysAgo?: number;
   /** Changes of the configuration that `patina fleet add` writes. */

@@ -3,11 +3,9 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import type { Ports } from "../fleet-network.js";
-import type { ConditionsFile } from "../loopback/conditions-file.js";
-import { outputOf, QUICK_START, runCommand } from "../processes/commands.js";
-import { patinaIn } from "../processes/programs.js";
 import { DNS_DOMAIN, type Host } from "./host.js";
 import { type Settings, withSettings } from "./settings.js";
+import type { SetupCommands } from "./setup-commands.js";
 
 const LOCATIONS: Readonly<Record<string, string>> = { iad: "38.9,-77.5", fra: "50,8.6", syd: "-33.9,151.2" };
 /** For each region with a location, the regions by their distance from it. */
@@ -21,22 +19,15 @@ export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
   readonly #ports: Ports;
-  readonly #conditions: ConditionsFile;
-  #patina: string;
+  readonly #commands: SetupCommands;
   /** The hosts that have a machine's file, with their settings. */
   readonly #listed = new Map<Host, Settings>();
   #lastCommand: Promise<unknown> = Promise.resolve();
 
-  /** `release` is the directory of the release whose `patina fleet` is used. */
-  constructor(dir: string, ports: Ports, conditions: ConditionsFile, release: string) {
-    this.#patina = patinaIn(release);
+  constructor(dir: string, ports: Ports, commands: SetupCommands) {
     this.dir = dir;
-    this.#conditions = conditions;
     this.#ports = ports;
-  }
-
-  use(release: string): void {
-    this.#patina = patinaIn(release);
+    this.#commands = commands;
   }
 
   async init(regions: readonly string[], checkpoints: string): Promise<void> {
@@ -118,7 +109,7 @@ export class Provisioning {
       ...settings,
     });
     writeFileSync(file, JSON.stringify({ ...content, config }));
-    await outputOf(host.join(file));
+    await this.#commands.onHost(host, host.joinArguments([file]));
     rmSync(file);
   }
 
@@ -137,14 +128,11 @@ export class Provisioning {
     return { ...discovery, "dns.address": dns, "dns.domain": DNS_DOMAIN };
   }
 
-  /**
-   * These commands rewrite one file, so they run in turn. They never run ahead of the real time, by which TLS judges the
-   * certificates that they issue.
-   */
+  /** These commands rewrite one file, so they run in turn. */
   async #fleet(...args: readonly string[]): Promise<string> {
-    const command = [this.#patina, "fleet", ...args, "--dir", this.dir];
-    const env = { ...QUICK_START, ...(this.#conditions.aheadMs < 0 ? this.#conditions.env : {}) };
-    const running = this.#lastCommand.then(async () => outputOf(runCommand(process.execPath, command, env)));
+    const running = this.#lastCommand.then(async () =>
+      this.#commands.onWorkstation(["fleet", ...args, "--dir", this.dir]),
+    );
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
     return running;
   }

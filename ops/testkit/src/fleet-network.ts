@@ -26,6 +26,8 @@ export interface Computer {
 export interface FleetNetwork {
   /** All hosts have the same. */
   readonly ports: Ports;
+  /** The ports of a router that shares a worker's host. */
+  readonly sharingPorts: Ports;
   /** The address at which hosts reach a server of this process. */
   readonly operatorIp: string;
   /** `dir` is for the host's files, and its folder `disk` for the agent's data. */

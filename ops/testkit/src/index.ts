@@ -1,6 +1,7 @@
 /** Real agents for tests, scenarios and benchmarks: ops/guide/contributing/test-kit.md. */
 export { DevFleet } from "./fleet/dev-fleet.js";
 export { DEFAULT_APP, Fleet } from "./fleet/fleet.js";
+export { THREE_HOSTS, TWO_REGIONS } from "./fleet/first-steps.js";
 export type { FleetOptions } from "./fleet/options.js";
 export { DNS_DOMAIN, type Host, withoutTls } from "./fleet/host.js";
 export { actAsOperator } from "./fleet/identity.js";

@@ -22,13 +22,12 @@ import { listedPatina, startQuietFleet } from "../testing/fleets.js";
 const SOON = { timeout: 60_000, interval: 300 };
 const SLOW = { timeout: 240_000 };
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
-const STANDALONE = { "global.standalone": true, "ui.enabled": true };
 
 let fleet: Fleet;
 let hostsMade = 0;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 3 }, STANDALONE);
+  fleet = await startQuietFleet({ iad: 3 }, {}, { initFlags: ["--standalone"] });
   await fleet.machines.spread("web", 3, fleet.workers);
   await fleet.machines.spread("blog", 1, [fleet.host("iad-3")]);
   await fleet.untilEqual("iad");
@@ -153,11 +152,7 @@ test("without the statement of every worker, nothing is complete and no app is a
 test("an address from before the routers finds them, even while its own worker is down", SLOW, async () => {
   const [first, withOldFile] = [fleet.host("iad-1"), listedPatina(fleet)];
   await first.stop();
-  const existing = { iad: fleet.workers.map(({ api }) => api) };
-  const router = await fleet.install("global", {
-    settings: { global: undefined, "borders.existing_regions": existing },
-  });
-  await router.start();
+  const router = await fleet.add("global");
   await until(
     "the router has both apps",
     async () => (await router.client.call(API.getOverview)).apps === 2,

@@ -42,6 +42,8 @@ export class Fleet {
   /** Has all files of the fleet, and is deleted with it. Tests may put their own here. */
   readonly dir: string;
   readonly installed: string;
+  /** The directory of the release that the first agents run. */
+  readonly release: string;
   readonly machines = new Machines();
   readonly #options: FleetOptions;
   readonly #network: FleetNetwork;
@@ -60,8 +62,9 @@ export class Fleet {
     this.#network = network;
     this.#conditions = conditions;
     this.installed = options.installed ?? CHECKOUT;
+    this.release = options.release ?? this.installed;
     this.#commands = new SetupCommands(conditions, options);
-    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), network.ports, this.#commands);
+    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), network, this.#commands);
     mkdirSync(join(dir, "checkpoints"));
   }
 
@@ -136,7 +139,7 @@ export class Fleet {
     return [...this.#hosts].filter((host) => cluster === undefined || host.cluster === cluster);
   }
 
-  /** Hosts are numbered in their cluster: `global-1`, `iad-2`. */
+  /** Hosts are numbered in their cluster: `global-1`, `iad-2`. A router on a worker's host is named like `router-1`. */
   host(name: string): Host {
     return must(
       this.hosts().find((host) => host.name === name),
@@ -222,7 +225,7 @@ export class Fleet {
 
   /** Sets a new host up, and does not start its agent. Every second host of a cluster has a host name. */
   async install(cluster: string, options: HostOptions = {}): Promise<Host> {
-    const host = this.#newHost(cluster, options.release);
+    const host = this.#newHost(cluster, options);
     // Version 0.1.0 refuses keys that it does not know, and its workers have no DNS.
     const unknown = { "api.signed_operators": undefined, ...(cluster === GLOBAL ? {} : { dns: undefined }) };
     const known = options.release !== undefined && isEarlyRelease(options.release) ? unknown : {};
@@ -235,6 +238,18 @@ export class Fleet {
     const host = await this.install(cluster, options);
     await host.start();
     return host;
+  }
+
+  /** Gives every host a new join bundle, and restarts the agents whose configuration changes, one at a time. */
+  async renew(): Promise<void> {
+    await this.#provisioning.renew();
+    for (const host of this.#hosts) this.#actAsOperatorAt(host);
+  }
+
+  /** Adds a region without hosts, and updates the routers so that they trust it. */
+  async addRegion(region: string): Promise<void> {
+    await this.#provisioning.addRegion(region);
+    await this.#provisioning.renew("--global");
   }
 
   /** Makes a worker a signer, delivers the files that this takes, and restarts the worker. */
@@ -267,23 +282,23 @@ export class Fleet {
 
   /** The host loses power: its programs and its machines end at once. Its disk stays, and `host.start()` brings it back. */
   async powerOff(host: Host): Promise<void> {
-    this.machines.die(this.machines.running().filter(({ worker }) => worker === host));
+    this.machines.die(this.machines.running().filter(({ worker }) => host.agents.includes(worker)));
     await host.cutPower();
   }
 
   /** The host goes for good, with its machines and its disk. Nobody deletes its rows or evicts it. */
   async remove(host: Host, how: "stop" | "kill" = "stop"): Promise<void> {
     await this.discard(host, how);
-    await this.#provisioning.remove(host);
+    for (const agent of host.agents) await this.#provisioning.remove(agent);
   }
 
   /** The same, but the fleet's directory keeps the host until the caller runs `patina fleet remove`. */
   async discard(host: Host, how: "stop" | "kill" = "stop"): Promise<void> {
-    this.#hosts.delete(host);
-    if (how === "stop") await host.stop();
+    for (const agent of host.agents) this.#hosts.delete(agent);
+    if (how === "stop") await Promise.all(host.agents.map(async (agent) => agent.stop()));
     await this.powerOff(host);
     await host.loseDisk();
-    forgetAgent(host.api);
+    for (const { api } of host.agents) forgetAgent(api);
   }
 
   /** Removes a host, and adds one with a new name and address to its cluster. */
@@ -340,7 +355,9 @@ export class Fleet {
 
   /** Puts hosts behind a round trip from all others that the fleet has now; 0 ends that. The operator and the observer stay near. */
   async delay(hosts: readonly Host[], roundTripMs: number): Promise<void> {
-    await this.#network.delay(ipsOf(hosts), ipsOf(this.hosts().filter((host) => !hosts.includes(host))), roundTripMs);
+    const ips = ipsOf(hosts);
+    const others = ipsOf(this.hosts()).filter((ip) => !ips.includes(ip));
+    await this.#network.delay(ips, others, roundTripMs);
   }
 
   /** Ends all cuts and drops. */
@@ -390,11 +407,12 @@ export class Fleet {
     actAsOperator(host.api, host.cluster, this.identity, () => this.nowMs() + (isBelieved() ? host.clockAheadMs : 0));
   }
 
-  #newHost(cluster: string, release?: string): Host {
+  #newHost(cluster: string, { release, on }: HostOptions = {}): Host {
+    assert(on === undefined || cluster === GLOBAL, "only a router can share a host");
     const n = (this.#counts.get(cluster) ?? 0) + 1;
     this.#counts.set(cluster, n);
-    const name = `${cluster}-${n}`;
-    const place = { cluster, name, dir: join(this.dir, name), network: this.#network };
+    const name = `${on === undefined ? cluster : "router"}-${n}`;
+    const place = { cluster, name, on, dir: on?.dir ?? join(this.dir, name), network: this.#network };
     const { network, restarts = true } = this.#options;
     const isNamed = n % 2 === 0 && network !== "bare";
     const host = new Host({ ...place, isNamed, restarts, release, installed: this.installed });
@@ -407,13 +425,18 @@ export class Fleet {
     return this.hosts(cluster).filter(({ isWanted }) => isWanted);
   }
 
+  async #untilAcquainted(): Promise<void> {
+    for (const cluster of this.clusters) await untilJoined(this.hosts(cluster));
+    for (const cluster of this.clusters) if (cluster !== GLOBAL) await untilNamed(this.hosts(cluster));
+  }
+
   async #setUp(): Promise<void> {
     const { hosts = DEFAULT_HOSTS, machines = DEFAULT_MACHINES, release } = this.#options;
     const { [GLOBAL]: routers = 0, ...regions } = hosts;
     if (this.#options.network === "real") await this.nameServer.start();
     if (this.#options.checkpoints === "s3") this.#store = await S3Store.start(this.dir, this.operatorIp);
     this.#store?.clock.set(this.#conditions.aheadMs);
-    await this.#provisioning.init(Object.keys(regions), this.checkpoints);
+    await this.#provisioning.init(Object.keys(regions), this.checkpoints, this.#options.initFlags);
     const clusters = Object.entries({ [GLOBAL]: routers, ...regions }).flatMap(([name, count]) =>
       Array<string>(count).fill(name),
     );
@@ -424,8 +447,11 @@ export class Fleet {
     for (const waiting = this.workers; waiting.length > 0;) {
       await Promise.all(waiting.splice(0, STARTS_AT_ONCE).map(async (host) => host.start()));
     }
-    for (const cluster of this.clusters) await untilJoined(this.hosts(cluster));
-    for (const region of Object.keys(regions)) await untilNamed(this.hosts(region));
+    await this.#untilAcquainted();
+    if (this.#options.grow !== undefined) {
+      await this.#options.grow(this);
+      await this.#untilAcquainted();
+    }
     await this.machines.spread(DEFAULT_APP, machines, this.workers);
     for (const cluster of this.clusters) await this.untilEqual(cluster);
     for (const { name, client } of this.hosts(GLOBAL)) {
@@ -438,5 +464,5 @@ export class Fleet {
 }
 
 function ipsOf(hosts: readonly Host[]): string[] {
-  return hosts.map(({ ip }) => ip);
+  return [...new Set(hosts.map(({ ip }) => ip))];
 }

@@ -1,14 +1,19 @@
-/** A host of a fleet: its address, the files that `patina join` has written there, and its agent. */
+/**
+ * A host of a fleet: its address, the files that `patina join` has written there, and its agent. A router that shares a
+ * worker's host is a second `Host`, with the same address, directories, clock and power.
+ */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { authorizedFetch } from "@patina/api/client";
+import { must } from "@patina/base";
 import type { Role } from "@patina/security";
-import type { Computer, FleetNetwork } from "../fleet-network.js";
+import type { Computer, FleetNetwork, Ports } from "../fleet-network.js";
 import { hostNameOf } from "../loopback/names.js";
 import { Agent } from "../processes/agent.js";
 import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.js";
 import { agentCommand, type CommandLine, patinaIn } from "../processes/programs.js";
 import { Service } from "../processes/service.js";
+import { Registrar } from "./registrar.js";
 import { type Settings, withSettings } from "./settings.js";
 
 export const GLOBAL = "global";
@@ -40,6 +45,18 @@ export interface HostPlace {
   readonly release: string | undefined;
   /** The directory of today's release. */
   readonly installed: string;
+  /** For a router: the worker whose host it shares. */
+  readonly on: Host | undefined;
+}
+
+/** What the agents on one computer have in common. */
+interface Shared {
+  readonly agents: Host[];
+  readonly programs: Service[];
+  /** The agents and the registrar that are waiting for the host to start. */
+  readonly awaitingBoot: Set<Host | Registrar>;
+  registrar?: Registrar;
+  clockAheadMs: number;
 }
 
 export class Host extends Agent {
@@ -47,6 +64,7 @@ export class Host extends Agent {
   readonly role: Role;
   readonly ip: string;
   readonly listensAt: string;
+  readonly ports: Ports;
   /** The command prefix that runs a program on it. Empty on loopback. */
   readonly within: readonly string[];
   /** Has all its files. On the real network, `hosts` and `resolv.conf` there are those of its /etc. */
@@ -75,14 +93,14 @@ export class Host extends Agent {
   readonly socket: string;
   readonly #installed: string;
   readonly #computer: Computer;
-  readonly #programs: Service[] = [];
-  #clockAheadMs = 0;
+  readonly #shared: Shared;
+  #release: string;
 
-  constructor({ cluster, name, dir, network, isNamed, restarts, release, installed }: HostPlace) {
-    const { ports } = network;
-    const computer = network.addComputer(name, dir);
+  constructor({ cluster, name, dir, network, isNamed, restarts, release, installed, on }: HostPlace) {
+    const ports = on === undefined ? network.ports : network.sharingPorts;
+    const computer = on === undefined ? network.addComputer(name, dir) : on.#computer;
     const { ip } = computer;
-    const address = isNamed ? hostNameOf(name, ip) : ip;
+    const address = on?.address ?? (isNamed ? hostNameOf(name, ip) : ip);
     const role = cluster === GLOBAL ? "global" : "regional";
     const config = join(dir, "etc", `${cluster}.toml`);
     const command = agentCommand(role, config, release ?? installed);
@@ -90,13 +108,18 @@ export class Host extends Agent {
       name,
       command,
       api: `https://${address}:${ports.api}`,
-      log: join(dir, "agent.log"),
+      log: join(dir, on === undefined ? "agent.log" : "router.log"),
       restarts,
       env: computer.env,
       within: computer.within,
     });
     this.#installed = installed;
     this.#computer = computer;
+    this.#release = release ?? installed;
+    this.#shared =
+      on === undefined ? { agents: [], programs: [], awaitingBoot: new Set(), clockAheadMs: 0 } : on.#shared;
+    this.#shared.agents.push(this);
+    this.ports = ports;
     this.dir = dir;
     this.within = computer.within;
     this.listensAt = computer.listensAt;
@@ -118,6 +141,27 @@ export class Host extends Agent {
     this.nodeDir = join(this.disk, cluster, "node");
     this.socket = join(this.disk, cluster, "api.sock");
     mkdirSync(join(this.disk, cluster), { recursive: true }); // `StateDirectory` of the units.
+  }
+
+  /** The directory of the release that its agent runs. */
+  get release(): string {
+    return this.#release;
+  }
+
+  /** All agents on this host, including this one. A worker comes before its router. */
+  get agents(): readonly Host[] {
+    return this.#shared.agents;
+  }
+
+  get registrar(): Registrar {
+    return must(this.#shared.registrar, `a registrar on ${this.name}, which needs --register in \`initFlags\``);
+  }
+
+  /** Adds the registrar that `patina join` has configured. It first starts when an agent of this host does. */
+  enableRegistrar(): void {
+    if (this.#shared.registrar !== undefined) return;
+    this.#shared.registrar = new Registrar(this);
+    this.#shared.awaitingBoot.add(this.registrar);
   }
 
   /** Calls the API as the operator, for tests that look at statuses and headers. */
@@ -150,14 +194,14 @@ export class Host extends Agent {
   startService(name: string, command: CommandLine, env: Environment = {}): Service {
     const log = join(this.dir, `${name}.log`);
     const service = new Service({ name, command, within: this.within, log, env: { ...this.#envOf(command), ...env } });
-    this.#programs.push(service);
+    this.#shared.programs.push(service);
     service.launch();
     return service;
   }
 
-  /** Ends the agent and all other programs. */
+  /** Kills the agents and all other programs. */
   async killPrograms(): Promise<void> {
-    await Promise.all([this, ...this.#programs].map(async (program) => program.kill()));
+    await Promise.all([this.#killUnits(), ...this.#shared.programs.map(async (program) => program.kill())]);
   }
 
   /** The link goes first, so that nobody hears of the programs' end. Tests call `fleet.powerOff`, which also ends the machines. */
@@ -171,15 +215,26 @@ export class Host extends Agent {
     this.#computer.powerOn();
   }
 
+  /** After the host has lost its power or its disk, this also starts its other agent and its registrar. */
   override launch(): void {
     this.powerOn();
     super.launch();
+    const others = this.#othersAwaitingBoot();
+    this.#shared.awaitingBoot.clear();
+    for (const unit of others) unit.launch();
+  }
+
+  /** Waits until everything that `launch` starts is ready. */
+  override async start(): Promise<void> {
+    const others = this.#othersAwaitingBoot();
+    await super.start();
+    await Promise.all(others.map(async (unit) => unit.ready()));
   }
 
   /** Sets the wall clock ahead of the fleet's, or behind with a negative duration. That outlasts restarts and a loss of power. */
   async setClock(ahead: Duration): Promise<void> {
     await this.#computer.setClock(msOf(ahead));
-    this.#clockAheadMs = msOf(ahead);
+    this.#shared.clockAheadMs = msOf(ahead);
   }
 
   async correctClock(): Promise<void> {
@@ -187,7 +242,7 @@ export class Host extends Agent {
   }
 
   get clockAheadMs(): number {
-    return this.#clockAheadMs;
+    return this.#shared.clockAheadMs;
   }
 
   /** Leaves no free byte on its disk. Needs the real network. */
@@ -207,14 +262,12 @@ export class Host extends Agent {
 
   /** Restarts the agent of an earlier release as today's. */
   async upgrade(settings?: Settings): Promise<void> {
-    this.command = agentCommand(this.role, this.config, this.#installed);
-    await this.restart(settings);
+    await this.#restartAs(this.#installed, settings);
   }
 
   /** Restarts the agent as an earlier release, whose directory this is. */
   async downgrade(release: string): Promise<void> {
-    this.command = agentCommand(this.role, this.config, release);
-    await this.restart();
+    await this.#restartAs(release);
   }
 
   /** Edits the configuration, which the agent reads at its next start. */
@@ -238,17 +291,41 @@ export class Host extends Agent {
     writeFileSync(this.config, config);
   }
 
-  /** Kills the agent, and deletes all its data. Configuration and keys stay. */
+  /** Kills the agents and the registrar, and deletes all their data. Configuration and keys stay. */
   async loseDisk(): Promise<void> {
-    await this.kill();
+    await this.#killUnits();
     this.emptyDisk();
   }
 
-  /** The agent must not be running. */
+  /** No agent of this host may be running. */
   emptyDisk(): void {
     // The disk itself may be a mount point.
     for (const name of readdirSync(this.disk)) rmSync(join(this.disk, name), { recursive: true });
-    mkdirSync(join(this.disk, this.cluster), { recursive: true });
+    for (const { cluster } of this.agents) mkdirSync(join(this.disk, cluster), { recursive: true });
+  }
+
+  /** Kills the programs that systemd would start at the next boot. */
+  async #killUnits(): Promise<void> {
+    const { agents, registrar, awaitingBoot } = this.#shared;
+    const units = registrar === undefined ? agents : [...agents, registrar];
+    for (const unit of units) awaitingBoot.add(unit);
+    await Promise.all(units.map(async (unit) => unit.kill()));
+  }
+
+  #othersAwaitingBoot(): (Host | Registrar)[] {
+    return [...this.#shared.awaitingBoot].filter((unit) => unit !== this);
+  }
+
+  /** A running registrar changes its release together with its worker. */
+  async #restartAs(release: string, settings?: Settings): Promise<void> {
+    this.#release = release;
+    this.command = agentCommand(this.role, this.config, release);
+    const hasRegistrar = this.role === "regional" && this.#shared.registrar?.isWanted === true;
+    await this.restart(settings);
+    if (!hasRegistrar) return;
+    await this.registrar.stop();
+    this.registrar.launch();
+    await this.registrar.ready();
   }
 
   /** Only Node programs get the host's clock: libfaketime does not work with every allocator. */

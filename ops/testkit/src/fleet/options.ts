@@ -1,4 +1,5 @@
 /** What a test may choose about a fleet, and about each host that it adds. */
+import type { Fleet } from "./fleet.js";
 import type { Host } from "./host.js";
 import type { Settings } from "./settings.js";
 
@@ -28,12 +29,18 @@ export interface FleetOptions {
   readonly spawnSetup?: boolean;
   /** The fleet's clocks start so far back. TLS keeps the real time, and accepts what is issued until skips have caught up with it. */
   readonly daysAgo?: number;
+  /** More flags for `patina fleet init`. The kit maps port 8600 and /etc/patina to each host's own port and directory. */
+  readonly initFlags?: readonly string[];
+  /** Extends the running fleet before its machines start. */
+  readonly grow?: (fleet: Fleet) => Promise<void>;
   /** Changes of the configuration that `patina fleet add` writes. */
   readonly settings?: (host: Host) => Settings;
 }
 
 export interface HostOptions {
   readonly settings?: Settings;
+  /** For a router: the worker whose host it shares. */
+  readonly on?: Host;
   /** The directory of the release that its agent runs. Default: this checkout. */
   readonly release?: string;
 }

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import type { Ports } from "../fleet-network.js";
+import type { FleetNetwork } from "../fleet-network.js";
 import { DNS_DOMAIN, type Host } from "./host.js";
 import { type Settings, withSettings } from "./settings.js";
 import type { SetupCommands } from "./setup-commands.js";
@@ -15,26 +15,44 @@ export const NEAREST_FIRST: Readonly<Record<string, readonly string[]>> = {
   syd: ["syd", "iad", "fra"],
 };
 
+/** The fields of a join bundle that the kit uses. */
+interface Bundle {
+  readonly cluster: string;
+  readonly config: string;
+  readonly register?: string;
+}
+
 export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
-  readonly #ports: Ports;
+  readonly #network: FleetNetwork;
   readonly #commands: SetupCommands;
   /** The hosts that have a machine's file, with their settings. */
   readonly #listed = new Map<Host, Settings>();
   #lastCommand: Promise<unknown> = Promise.resolve();
 
-  constructor(dir: string, ports: Ports, commands: SetupCommands) {
+  constructor(dir: string, network: FleetNetwork, commands: SetupCommands) {
     this.dir = dir;
-    this.#ports = ports;
+    this.#network = network;
     this.#commands = commands;
   }
 
-  async init(regions: readonly string[], checkpoints: string): Promise<void> {
-    const locations = regions.flatMap((region) =>
-      region in LOCATIONS ? ["--location", `${region}=${LOCATIONS[region]}`] : [],
-    );
-    await this.#fleet("init", ...regions, "--checkpoints", checkpoints, ...locations);
+  async init(regions: readonly string[], checkpoints: string, flags: readonly string[] = []): Promise<void> {
+    await this.#fleet("init", ...regions, "--checkpoints", checkpoints, ...regions.flatMap(locationFlags), ...flags);
+  }
+
+  async addRegion(region: string): Promise<void> {
+    await this.#patina("region", "add", "--region", region, ...locationFlags(region));
+  }
+
+  /** Like `patina fleet renew --ssh`, this joins one host at a time, and restarts an agent if its configuration changes. */
+  async renew(...flags: readonly string[]): Promise<void> {
+    const printed = await this.#fleet("renew", ...flags, "--out", join(this.dir, "machines"));
+    for (const { host, file } of this.#bundlesIn(printed)) {
+      const before = readFileSync(host.config, "utf8");
+      await this.#install(host, file);
+      if (host.isWanted && readFileSync(host.config, "utf8") !== before) await host.restart();
+    }
   }
 
   /** Leaves the start to the caller, as `patina join` leaves it to systemd. */
@@ -45,12 +63,15 @@ export class Provisioning {
     await this.#install(host, file);
   }
 
-  async joinAnew(host: Host): Promise<void> {
-    const settings = this.#listed.get(host) ?? {};
-    await this.remove(host);
-    // With its former certificate, it would be the same node again.
-    for (const dir of [host.etc, join(this.dir, "members", host.cluster, host.name)]) rmSync(dir, { recursive: true });
-    await this.join(host, settings);
+  async joinAnew({ agents, etc }: Host): Promise<void> {
+    rmSync(etc, { recursive: true });
+    for (const agent of agents) {
+      const settings = this.#listed.get(agent) ?? {};
+      await this.remove(agent);
+      // With its former certificate, it would be the same node again.
+      rmSync(join(this.dir, "members", agent.cluster, agent.name), { recursive: true });
+      await this.join(agent, settings);
+    }
   }
 
   /** Returns what the command has printed, for `deliver`. */
@@ -63,20 +84,22 @@ export class Provisioning {
   /** Writes the hosts' URLs into the fleet's directory, as an operator does who has changed their port. */
   listApis(): void {
     const path = join(this.dir, "fleet.json");
-    const plan = JSON.parse(readFileSync(path, "utf8")) as { machines: { address: string }[] };
-    const machines = plan.machines.map((machine) => ({ ...machine, api: this.#hostAt(machine.address).api }));
+    const plan = JSON.parse(readFileSync(path, "utf8")) as { machines: { address: string; cluster: string }[] };
+    const machines = plan.machines.map((machine) => ({
+      ...machine,
+      api: this.#hostAt(machine.address, machine.cluster).api,
+    }));
     writeFileSync(path, JSON.stringify({ ...plan, machines }));
   }
 
   /** Joins each host that a `patina fleet` command has printed with its file. */
   async deliver(printed: string): Promise<void> {
-    const lines = [...printed.matchAll(/^(\S+) (.+)$/gm)];
-    await Promise.all(lines.map(async ([, address = "", file = ""]) => this.#install(this.#hostAt(address), file)));
+    await Promise.all(this.#bundlesIn(printed).map(async ({ host, file }) => this.#install(host, file)));
   }
 
   /** Gives a host that will enrol the fleet's ports, as local settings. */
   prepare(host: Host, settings: Settings): void {
-    const { gossip, api } = this.#ports;
+    const { gossip, api } = host.ports;
     const seeds = [...this.#listed.keys()].flatMap((each) => (each.cluster === host.cluster ? each.gossip : []));
     const places = {
       "gossip.address": `${host.ip}:${gossip}`,
@@ -86,7 +109,7 @@ export class Provisioning {
       "api.advertise": host.api,
     };
     mkdirSync(host.etc, { recursive: true });
-    const text = withSettings("", { ...places, ...this.#interfacesOf(host), ...settings });
+    const text = withSettings("", { ...places, ...interfacesOf(host), ...dnsOf(host), ...settings });
     writeFileSync(join(host.etc, `${host.cluster}.local.toml`), text);
   }
 
@@ -94,46 +117,74 @@ export class Provisioning {
     if (this.#listed.delete(host)) await this.#fleet("remove", host.cluster, host.name, "--keep-valid");
   }
 
-  #hostAt(address: string): Host {
+  #bundlesIn(printed: string): { host: Host; file: string }[] {
+    const lines = [...printed.matchAll(/^(\S+) (.+)$/gm)];
+    return lines.map(([, address = "", file = ""]) => ({
+      host: this.#hostAt(address, readBundle(file).cluster),
+      file,
+    }));
+  }
+
+  #hostAt(address: string, cluster: string): Host {
     return must(
-      [...this.#listed.keys()].find((host) => host.address === address),
-      `a host at ${address}`,
+      [...this.#listed.keys()].find((host) => host.address === address && host.cluster === cluster),
+      `a host of ${cluster} at ${address}`,
     );
   }
 
   async #install(host: Host, file: string): Promise<void> {
     const settings = this.#listed.get(host);
-    const content = JSON.parse(readFileSync(file, "utf8")) as { config: string };
+    const content = readBundle(file);
     const config = withSettings(this.#withAddresses(content.config, host), {
-      ...this.#interfacesOf(host),
+      ...interfacesOf(host),
+      ...(/^\[dns\]$/m.test(content.config) ? {} : dnsOf(host)),
       ...settings,
     });
-    writeFileSync(file, JSON.stringify({ ...content, config }));
+    const register = content.register?.replaceAll("/etc/patina", host.etc);
+    writeFileSync(file, JSON.stringify({ ...content, config, register }));
     await this.#commands.onHost(host, host.joinArguments([file]));
     rmSync(file);
+    if (register !== undefined) host.enableRegistrar();
   }
 
   /** Hosts on loopback share one computer with each other and with other programs, so none may take all addresses, or the usual ports. */
   #withAddresses(config: string, { listensAt }: Host): string {
-    const { gossip, api } = this.#ports;
+    const { ports, sharingPorts } = this.#network;
     return config
       .replaceAll('"0.0.0.0:', `"${listensAt}:`)
-      .replaceAll(':7946"', `:${gossip}"`)
-      .replaceAll(':8080"', `:${api}"`);
+      .replaceAll(':7946"', `:${ports.gossip}"`)
+      .replaceAll(':8080"', `:${ports.api}"`)
+      .replaceAll(':8600"', `:${ports.dns}"`)
+      .replaceAll(':7947"', `:${sharingPorts.gossip}"`)
+      .replaceAll(':8081"', `:${sharingPorts.api}"`);
   }
 
-  /** The interfaces that an operator turns on by hand. */
-  #interfacesOf({ ip, dns }: Host): Settings {
-    const discovery = { "prometheus.discovery": true, "consul.address": `${ip}:${this.#ports.consul}` };
-    return { ...discovery, "dns.address": dns, "dns.domain": DNS_DOMAIN };
+  async #fleet(...args: readonly string[]): Promise<string> {
+    return this.#patina("fleet", ...args);
   }
 
   /** These commands rewrite one file, so they run in turn. */
-  async #fleet(...args: readonly string[]): Promise<string> {
-    const running = this.#lastCommand.then(async () =>
-      this.#commands.onWorkstation(["fleet", ...args, "--dir", this.dir]),
-    );
+  async #patina(...args: readonly string[]): Promise<string> {
+    const running = this.#lastCommand.then(async () => this.#commands.onWorkstation([...args, "--dir", this.dir]));
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
     return running;
   }
+}
+
+function readBundle(file: string): Bundle {
+  return JSON.parse(readFileSync(file, "utf8")) as Bundle;
+}
+
+function locationFlags(region: string): string[] {
+  return region in LOCATIONS ? ["--location", `${region}=${LOCATIONS[region]}`] : [];
+}
+
+/** The interfaces that an operator turns on by hand. */
+function interfacesOf({ ip, ports }: Host): Settings {
+  return { "prometheus.discovery": true, "consul.address": `${ip}:${ports.consul}` };
+}
+
+/** For an agent that gets no DNS settings from `patina fleet init --dns`. */
+function dnsOf({ dns }: Host): Settings {
+  return { "dns.address": dns, "dns.domain": DNS_DOMAIN };
 }

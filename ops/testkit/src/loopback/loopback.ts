@@ -7,28 +7,23 @@ import { ADDRESS_VARIABLE, withDelay } from "./conditions.js";
 
 const SUBNET = "127.0.1";
 const HOSTS_MAX = 254;
+const PORTS_PER_AGENT = 7;
 
 export class Loopback implements FleetNetwork {
   readonly ports: Ports;
+  readonly sharingPorts: Ports;
   readonly operatorIp = "127.0.0.1";
   readonly #conditions: ConditionsFile;
   #hosts = 0;
 
   private constructor(conditions: ConditionsFile, port: number) {
     this.#conditions = conditions;
-    this.ports = {
-      gossip: port,
-      api: port + 1,
-      dns: port + 2,
-      consul: port + 3,
-      corrosion: port + 4,
-      postgres: port + 5,
-      xds: port + 6,
-    };
+    this.ports = portsFrom(port);
+    this.sharingPorts = portsFrom(port + PORTS_PER_AGENT);
   }
 
   static async create(conditions: ConditionsFile): Promise<Loopback> {
-    return new Loopback(conditions, await freePorts(7));
+    return new Loopback(conditions, await freePorts(2 * PORTS_PER_AGENT));
   }
 
   /** Fleets may have the same addresses, since their ports differ. */
@@ -53,8 +48,9 @@ export class Loopback implements FleetNetwork {
 
   async cut(these: readonly string[], those: readonly string[] = allBut(these)): Promise<void> {
     const cuts = { ...this.#conditions.current.cuts };
-    for (const ip of these) cuts[ip] = [...(cuts[ip] ?? []), ...those];
-    for (const ip of those) cuts[ip] = [...(cuts[ip] ?? []), ...these];
+    // A shared host can be on both sides, and still reaches itself.
+    for (const ip of these) cuts[ip] = [...(cuts[ip] ?? []), ...those.filter((other) => other !== ip)];
+    for (const ip of those) cuts[ip] = [...(cuts[ip] ?? []), ...these.filter((other) => other !== ip)];
     await this.#conditions.change({ cuts });
   }
 
@@ -65,6 +61,18 @@ export class Loopback implements FleetNetwork {
   async heal(): Promise<void> {
     await this.#conditions.change({ cuts: {} });
   }
+}
+
+function portsFrom(port: number): Ports {
+  return {
+    gossip: port,
+    api: port + 1,
+    dns: port + 2,
+    consul: port + 3,
+    corrosion: port + 4,
+    postgres: port + 5,
+    xds: port + 6,
+  };
 }
 
 function allBut(these: readonly string[]): string[] {

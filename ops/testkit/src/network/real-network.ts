@@ -45,9 +45,18 @@ export class RealNetwork implements FleetNetwork {
     api: 8080,
     dns: 8600,
     consul: 8500,
-    corrosion: 8081,
+    corrosion: 8082,
     postgres: 5432,
     xds: 18_000,
+  };
+  readonly sharingPorts: Ports = {
+    gossip: 7947,
+    api: 8081,
+    dns: 8601,
+    consul: 8501,
+    corrosion: 8083,
+    postgres: 5433,
+    xds: 18_001,
   };
   readonly operatorIp: string;
   readonly nameServer: NameServer;

@@ -1,0 +1,22 @@
+/** The two fleets of ops/guide/first-steps.md, as options for `Fleet.start`. */
+import type { Fleet } from "./fleet.js";
+import type { FleetOptions } from "./options.js";
+
+/** The standalone region `iad`, whose three workers serve DNS and run registrars. */
+export const THREE_HOSTS = {
+  hosts: { iad: 3 },
+  machines: 0,
+  initFlags: ["--standalone", "--dns", "8600", "--register", "--services /etc/patina/services"],
+} as const satisfies FleetOptions;
+
+/** The same fleet after it has gained the host `fra-1`, and a router on each of its four hosts. */
+export const TWO_REGIONS = { ...THREE_HOSTS, grow: addRoutersAndRegion } as const satisfies FleetOptions;
+
+async function addRoutersAndRegion(fleet: Fleet): Promise<void> {
+  const { release } = fleet;
+  for (const worker of fleet.workers) await fleet.add("global", { on: worker, release });
+  await fleet.renew();
+  await fleet.addRegion("fra");
+  const worker = await fleet.add("fra", { release });
+  await fleet.add("global", { on: worker, release });
+}

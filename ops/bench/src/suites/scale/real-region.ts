@@ -1,13 +1,13 @@
 /** What real agents of one region cost: idle, and for each change that another one writes. */
 import { setTimeout as delay } from "node:timers/promises";
-import { Fleet, LAST_RELEASE } from "@patina/testkit";
+import { Fleet } from "@patina/testkit";
 import { MachinePuts } from "../../machine-puts.js";
 import { type Cost, costOf } from "../../meters/cost.js";
 import { closedLoopRate, pacedLatencies } from "../../pacing.js";
 import { type Figure, figure, figureAlone } from "../../report.js";
 import { interleave } from "../../rounds.js";
 import type { SuiteOptions } from "../suite.js";
-import { besideRelease, regionOf, type Release, releases, TODAY } from "./releases.js";
+import { BASELINE, besideRelease, regionOf, type Release, releases, TODAY } from "./releases.js";
 
 const PER_SECOND = 500;
 const IN_FLIGHT = 64;
@@ -21,7 +21,7 @@ interface Measures {
   readonly rates: readonly number[];
 }
 
-/** Today's agents must match the last release, apart from the noise between two runs. */
+/** Today's agents must match the baseline release, apart from the noise between two runs. */
 const RATIO_MIN = 0.8;
 
 export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[]> {
@@ -43,7 +43,7 @@ export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[
       all.map(({ idle }) => [idle.wakeUps / idle.seconds]),
     ),
     figureAlone({ name: "3 idle agents: memory (RSS)", unit: "MiB", values: memory }, { of: "value", atMost: 75 }),
-    ...(earlierMemory ? [figure({ name: `the same, ${LAST_RELEASE}`, unit: "MiB", values: earlierMemory })] : []),
+    ...(earlierMemory ? [figure({ name: `the same, ${BASELINE}`, unit: "MiB", values: earlierMemory })] : []),
     ...besideRelease("a change at 500/s from one writer: a receiver's processor", "ms", perChange("cpuMs", 1), noWorse),
     ...besideRelease(
       "a change at 500/s from one writer: a receiver's disk",

@@ -1,4 +1,4 @@
-/** What a worker pays for Patina, beside the last release. The parts can also be run alone. */
+/** What a worker pays for Patina, beside a fixed baseline release. The parts can also be run alone. */
 import type { Suite } from "../suite.js";
 import { crowdFigures } from "./crowded-agent.js";
 import { manyAgentsFigures, threeAgentsFigures } from "./real-region.js";

@@ -141,7 +141,8 @@ test("no finding is lost or goes below a milder one", () => {
 test.each([
   ["0.1.0", ["old-release"]],
   ["0.3.0", ["old-release"]],
-  ["0.4.0", []],
+  ["0.4.0", ["old-release"]],
+  ["0.5.0", []],
   ["0.10.0", []],
   ["1.0.0", []],
   [undefined, []],

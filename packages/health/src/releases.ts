@@ -5,7 +5,7 @@
 import type { Reported } from "./facts.js";
 
 /** The previous release. A running fleet must be upgraded one release at a time. */
-const OLDEST_SUPPORTED = "0.4.0";
+const OLDEST_SUPPORTED = "0.5.0";
 
 export function isSupported(version: string): boolean {
   return version.localeCompare(OLDEST_SUPPORTED, "en", { numeric: true }) >= 0;

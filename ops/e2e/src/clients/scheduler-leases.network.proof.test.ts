@@ -37,8 +37,10 @@ describe.skipIf(!hasRelease(LAST_RELEASE))("a scheduler's lease", { ...needsReal
     return async () => fleet.stop();
   }, 600_000);
 
-  test("counts at agents of the last release, which cannot grant one", async () => {
-    await expect(holdLease(clientAt(oldPeer), "a")).rejects.toMatchObject({ code: "bad-request" });
+  test("counts at agents of the last release, which also grant one", async () => {
+    const granted = await holdLease(clientAt(oldPeer), "a");
+    await expect.poll(async () => leasesOf(oldPeer, own), SOON).toEqual({ a: "running" });
+    await granted.release();
     await renewLease(own, "a");
     await expectEverywhere([B]);
     expect(await leasesOf(own, oldPeer)).toEqual({ a: "silent" });
@@ -56,8 +58,7 @@ describe.skipIf(!hasRelease(LAST_RELEASE))("a scheduler's lease", { ...needsReal
     await expect(renewLease(own, "c")).rejects.toMatchObject({ code: "not-ready" });
     a.close();
     b.close();
-    for (const host of [own, peer]) await expectPassing(host, ["plain"]);
-    await expectPassing(oldPeer, ["plain", A, B]);
+    for (const host of [own, peer, oldPeer]) await expectPassing(host, ["plain"]);
     const again = await holdLease(clientAt(own), "b");
     await expectPassing(peer, ["plain", A, B]);
     own.freeDisk();

@@ -46,35 +46,42 @@ async function outdatedIn(fleet: Fleet): Promise<string[]> {
     .sort();
 }
 
-test("a member of 0.3.0 replicates, and both status and the page report it until it is upgraded", options, async () => {
-  const fleet = await start(buildRelease("83e042a2"));
-  const [router, old] = [fleet.host("global-1"), fleet.host("iad-1")];
-  await router.upgrade();
-  await put(await fleet.add("iad"), ["new"]);
-  await fleet.add("iad", { release: buildRelease(LAST_RELEASE) });
-  await expectRows(fleet, ["old", "new"]);
+test.each([
+  ["0.4.0", "00e4f0f2"],
+  ["0.3.0", "83e042a2"],
+])(
+  "a member of %s replicates, and both status and the page report it until it is upgraded",
+  options,
+  async (version, commit) => {
+    const fleet = await start(buildRelease(commit));
+    const [router, old] = [fleet.host("global-1"), fleet.host("iad-1")];
+    await router.upgrade();
+    await put(await fleet.add("iad"), ["new"]);
+    await fleet.add("iad", { release: buildRelease(LAST_RELEASE) });
+    await expectRows(fleet, ["old", "new"]);
 
-  expect(await outdatedIn(fleet)).toEqual(["iad-1 0.3.0"]);
-  await expect
-    .poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 })
-    .toMatchObject({
-      status: 0,
-      stdout: expect.stringContaining("Upgrade Patina on that host"),
-    });
-  const { findings } = await fleet.client("iad-2").call(API.getWorkerReport, { path: { name: old.name } });
-  expect(findings.map(({ name }) => name)).toContain("old-release");
-  const onPage = async (): Promise<string[]> =>
-    judgeFleet(factsOfFleet(await router.client.call(API.getFleetOverview))).flatMap(({ name, subject }) =>
-      name === "old-release" ? subject : [],
-    );
-  // An agent of the last release supports its predecessor, so it must not be the one that reports to the router.
-  await fleet.host("iad-3").upgrade();
-  await expect.poll(onPage, SOON).toEqual([old.name]);
+    expect(await outdatedIn(fleet)).toEqual([`iad-1 ${version}`]);
+    await expect
+      .poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 })
+      .toMatchObject({
+        status: 0,
+        stdout: expect.stringContaining("Upgrade Patina on that host"),
+      });
+    const { findings } = await fleet.client("iad-2").call(API.getWorkerReport, { path: { name: old.name } });
+    expect(findings.map(({ name }) => name)).toContain("old-release");
+    const onPage = async (): Promise<string[]> =>
+      judgeFleet(factsOfFleet(await router.client.call(API.getFleetOverview))).flatMap(({ name, subject }) =>
+        name === "old-release" ? subject : [],
+      );
+    // An agent of the last release supports its predecessor, so it must not be the one that reports to the router.
+    await fleet.host("iad-3").upgrade();
+    await expect.poll(onPage, SOON).toEqual([old.name]);
 
-  await old.upgrade();
-  expect(await outdatedIn(fleet)).toEqual([]);
-  await expect.poll(onPage, SOON).toEqual([]);
-});
+    await old.upgrade();
+    expect(await outdatedIn(fleet)).toEqual([]);
+    await expect.poll(onPage, SOON).toEqual([]);
+  },
+);
 
 test(
   "a member of 0.2.0 cannot replicate with today's agents, which fails status and loses no row",
@@ -103,6 +110,7 @@ test(
 );
 
 test.each([
+  ["00e4f0f2", "0.4.0"],
   ["83e042a2", "0.3.0"],
   ["84c443d", "0.2.0"],
   ["b5eda3d", "0.1.0"],
@@ -113,6 +121,9 @@ test.each([
     const { stderr } = await fleet.patina(...line.split(" "));
     expect.soft(stderr, line).not.toMatch(/internal|TypeError|undefined|unknown (option|command)/);
   }
-  expect((await fleet.patina("timeline")).stderr).toContain("runs an older release");
+  const timeline = await fleet.patina("timeline");
+  expect(timeline).toMatchObject(
+    version === "0.4.0" ? { status: 0 } : { stderr: expect.stringContaining("runs an older release") },
+  );
   await expectRows(fleet, ["old"]);
 });

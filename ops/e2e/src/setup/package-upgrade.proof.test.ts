@@ -1,23 +1,26 @@
-/** Fleets that were set up with the Debian package of 0.4.0 and a shared directory are upgraded, and then use what that release lacks. */
+/** Fleets that were set up with a released Debian package and a shared directory are upgraded, and then reconfigured. */
 import { needs, skipBecause } from "@patina/base/testing";
-import { hasRelease, manualBlocks, needsSystemdHosts } from "@patina/testkit";
+import { hasRelease, LAST_RELEASE, manualBlocks, needsSystemdHosts, type Release } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { DebianSite, OPERATOR, presentPackage, releasedPackage, VERSION_0_4_0 } from "../testing/debian-site.js";
+import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "../testing/debian-site.js";
 
 const NEEDS = [
   needs("git", "dpkg-shlibdeps"),
-  skipBecause(hasRelease(VERSION_0_4_0) ? undefined : `not in the history: ${VERSION_0_4_0}`),
+  skipBecause(hasRelease(LAST_RELEASE) ? undefined : `not in the history: ${LAST_RELEASE}`),
   needsSystemdHosts(),
 ].find(({ skip }) => skip);
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 /** Running agents can move to this directory, because their units may always write there. */
 const MOUNT_NEXT_STORE = "mount --mkdir --bind /mnt/shared/next /var/lib/patina-checkpoints";
 
+/** Version 0.4.0 is included for what it leaves behind: unnamed routers, older units and private files in the store. */
+const RELEASES: readonly Release[] = [LAST_RELEASE, "00e4f0f2"];
+
 let built: Promise<string> | undefined;
 
 /** A host's name begins with its cluster. */
-async function upgradedFleet(...names: string[]): Promise<DebianSite> {
-  const packages = [await releasedPackage(), await (built ??= presentPackage())];
+async function upgradedFleet(release: Release, ...names: string[]): Promise<DebianSite> {
+  const packages = [await releasedPackage(release), await (built ??= presentPackage())];
   const site = await DebianSite.start(...names);
   const [released, present] = packages.map((file, n) => site.hosts.share(file, `${n}.deb`));
   const [onHost, onLaptop, once] = manualBlocks("operate/shared-directory#Setting up", "sh");
@@ -56,51 +59,59 @@ async function rotateAndMove(site: DebianSite, ...clusters: string[]): Promise<v
   await site.eventually("patina status");
 }
 
-test("a router keeps its host and user, and a second one joins the worker's host", LONG, async () => {
-  const site = await upgradedFleet("global-1", "iad-1");
-  await site.run("patina checkpoint create --global");
-  await site.host("iad-1").run("echo SECRET=1 >/etc/patina/iad.env");
-  await site.run("patina fleet add router-2 --global --address iad-1.internal --ssh");
-  await site.expectSeparated("iad-1", "iad");
-  await rotateAndMove(site, "--global", "--region iad");
-  await site.expectSeparated("iad-1", "iad");
-  expect(await site.host("global-1").run("systemctl show --value -p User patina-global")).toBe("patina\n");
-  await site.eventually("ssh root@global-1.internal patina status", /global +2 of 2/);
-  await site.eventually("patina apps resolve shop", /kept/);
+test.each(RELEASES)(
+  "a router of %s keeps its host and user, and a second one joins the worker's host",
+  LONG,
+  async (release) => {
+    const site = await upgradedFleet(release, "global-1", "iad-1");
+    await site.run("patina checkpoint create --global");
+    await site.host("iad-1").run("echo SECRET=1 >/etc/patina/iad.env");
+    await site.run("patina fleet add router-2 --global --address iad-1.internal --ssh");
+    await site.expectSeparated("iad-1", "iad");
+    await rotateAndMove(site, "--global", "--region iad");
+    await site.expectSeparated("iad-1", "iad");
+    expect(await site.host("global-1").run("systemctl show --value -p User patina-global")).toBe("patina\n");
+    await site.eventually("ssh root@global-1.internal patina status", /global +2 of 2/);
+    await site.eventually("patina apps resolve shop", /kept/);
 
-  await site.run("patina region add --region ewr && patina fleet renew --global --ssh");
-  await site.run("patina region split ewr --region iad --worker iad-1 --ssh");
-  await site.expectSeparated("iad-1", "ewr");
-  expect((await site.host("iad-1").attempt("systemctl is-active patina-regional@iad")).stdout).toBe("inactive\n");
-});
+    await site.run("patina region add --region ewr && patina fleet renew --global --ssh");
+    await site.run("patina region split ewr --region iad --worker iad-1 --ssh");
+    await site.expectSeparated("iad-1", "ewr");
+    expect((await site.host("iad-1").attempt("systemctl is-active patina-regional@iad")).stdout).toBe("inactive\n");
+  },
+);
 
-test("a region without routers becomes standalone, and enrols and removes a host", LONG, async () => {
-  const site = await upgradedFleet("iad-1", "iad-2");
-  const lookup = (name: string): string =>
-    `ssh root@${name}.internal curl -s --unix-socket /var/lib/patina/iad/api.sock http://localhost/v1/apps/none/endpoints`;
-  expect(await site.run(lookup("iad-1"))).toContain("unknown");
-  await site.run(
-    "patina fleet init --standalone --register '--services /etc/patina/services' && patina fleet renew --ssh",
-  );
-  await site.eventually(lookup("iad-1"), /absent/);
-  await rotateAndMove(site, "--region iad");
-  await site.eventually("patina apps resolve shop", /kept/);
+test.each(RELEASES)(
+  "a region of %s without routers becomes standalone, and enrols and removes a host",
+  LONG,
+  async (release) => {
+    const site = await upgradedFleet(release, "iad-1", "iad-2");
+    const lookup = (name: string): string =>
+      `ssh root@${name}.internal curl -s --unix-socket /var/lib/patina/iad/api.sock http://localhost/v1/apps/none/endpoints`;
+    expect(await site.run(lookup("iad-1"))).toContain("unknown");
+    await site.run(
+      "patina fleet init --standalone --register '--services /etc/patina/services' && patina fleet renew --ssh",
+    );
+    await site.eventually(lookup("iad-1"), /absent/);
+    await rotateAndMove(site, "--region iad");
+    await site.eventually("patina apps resolve shop", /kept/);
 
-  // A failing join keeps the change from the later hosts.
-  await site.host("iad-1").run("echo 'nonsense = true' >/etc/patina/iad.local.toml");
-  expect(await site.attempt("patina fleet renew --ssh")).toMatchObject({
-    status: 1,
-    stderr: expect.stringContaining("2 of 2 agents did not join"),
-  });
-  await site.host("iad-1").run("rm /etc/patina/iad.local.toml");
+    // A failing join keeps the change from the later hosts.
+    await site.host("iad-1").run("echo 'nonsense = true' >/etc/patina/iad.local.toml");
+    expect(await site.attempt("patina fleet renew --ssh")).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("2 of 2 agents did not join"),
+    });
+    await site.host("iad-1").run("rm /etc/patina/iad.local.toml");
 
-  const host = site.host("iad-2");
-  await host.run("systemctl stop patina-{drain,register,regional}@iad && rm -r /etc/patina/* /var/lib/patina/iad");
-  await site.eventually("patina workers remove iad-2 --revoke");
-  await site.run("patina fleet add iad-1 --region iad --address iad-1.internal --signer --ssh");
-  await host.run("patina join https://iad-1.internal:8080 --name enrolled --token-file -", {
-    input: await site.run("patina fleet token --region iad"),
-  });
-  await site.eventually(lookup("iad-2"), /absent/);
-  await host.run("systemctl is-active patina-register@iad");
-});
+    const host = site.host("iad-2");
+    await host.run("systemctl stop patina-{drain,register,regional}@iad && rm -r /etc/patina/* /var/lib/patina/iad");
+    await site.eventually("patina workers remove iad-2 --revoke");
+    await site.run("patina fleet add iad-1 --region iad --address iad-1.internal --signer --ssh");
+    await host.run("patina join https://iad-1.internal:8080 --name enrolled --token-file -", {
+      input: await site.run("patina fleet token --region iad"),
+    });
+    await site.eventually(lookup("iad-2"), /absent/);
+    await host.run("systemctl is-active patina-register@iad");
+  },
+);

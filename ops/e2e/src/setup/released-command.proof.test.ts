@@ -63,6 +63,15 @@ const SINCE_83E042A2 = [
 
 const SINCE_00E4F0F2 = ["timeline -o json", "apps list -o json", "apps list --health hurt -o json"];
 
+const SINCE_6F3983D82 = [
+  "fleet init --region iad --standalone --dns 8600 --register --docker --dir DIR/standalone",
+  "fleet add worker --region iad --address 127.0.0.5 --dir DIR/standalone --out DIR/worker",
+  "fleet add router --global --address 127.0.0.5 --dir DIR/standalone --out DIR/router",
+  "fleet list --dir DIR/standalone -o json",
+  "apps list --health unhealthy -o json",
+  "apps list --health emptied -o json",
+];
+
 function fieldsIn(value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
   if (typeof value !== "object" || value === null) return [];
@@ -94,7 +103,8 @@ describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined :
     ["b09532c", WITHOUT_AGENTS],
     ["b5eda3d", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D]],
     ["83e042a2", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2]],
-    [LAST_RELEASE, [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2]],
+    ["00e4f0f2", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2]],
+    [LAST_RELEASE, [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2, ...SINCE_6F3983D82]],
   ] as const)("of %s", { timeout: 900_000 }, async (release, lines) => {
     const [released, present] = [runnerOf(patinaIn(buildRelease(release))), runnerOf(PATINA)];
     for (const line of lines) {

@@ -8,6 +8,7 @@ import {
   type CommandResult,
   expectThat,
   outputOf,
+  type Release,
   runCommand,
   type SystemdHost,
   SystemdHosts,
@@ -16,15 +17,18 @@ import {
 import { onTestFinished } from "vitest";
 
 export const OPERATOR = "alice";
-export const VERSION_0_4_0 = "00e4f0f2";
 export const SETTLES_WITHIN_MS = 120_000;
 const SOFTWARE = { isBare: true, packages: ["openssh-server", "sudo"], installable: ["haproxy", "nginx"] };
-/** The release step `deb` of 0.4.0, without the tools that its other steps need. */
-const PACK_0_4_0 = `import { prepareNode } from "./ops/dev/release/nodes.mjs";
-import { layOutDebian, packDebian, packNpm } from "./ops/dev/release/packages.mjs";
+
+/** A script for the release step `deb`, without the tools that the other steps need. */
+function packScript(release: Release): string {
+  return `import { prepareNode } from "./ops/dev/release/nodes.mjs";
+import { layOutDebian, packDebian } from "./ops/dev/release/${release === "00e4f0f2" ? "packages" : "debian"}.mjs";
+import { packNpm } from "./ops/dev/release/packages.mjs";
 import { out } from "./ops/dev/release/run.mjs";
 const node = await prepareNode("24");
 packDebian(layOutDebian(packNpm(), node), 1, out);`;
+}
 
 function packageIn(checkout: string): string | undefined {
   const dir = join(checkout, "release");
@@ -40,11 +44,11 @@ export async function presentPackage(): Promise<string> {
   return must(packageIn(CHECKOUT), "the Debian package");
 }
 
-export async function releasedPackage(): Promise<string> {
-  const dir = buildRelease(VERSION_0_4_0);
+export async function releasedPackage(release: Release): Promise<string> {
+  const dir = buildRelease(release);
   if (packageIn(dir) === undefined)
-    await outputOf(runCommand("env", ["-C", dir, process.execPath, "--input-type=module", "-e", PACK_0_4_0]));
-  return must(packageIn(dir), "the Debian package of 0.4.0");
+    await outputOf(runCommand("env", ["-C", dir, process.execPath, "--input-type=module", "-e", packScript(release)]));
+  return must(packageIn(dir), `the Debian package of ${release}`);
 }
 
 export class DebianSite {

@@ -132,8 +132,7 @@ export class Stage {
     const { fleet } = this;
     const region = fleet.hosts(worker.cluster);
     const agents = this.#agentsOf(worker);
-    // The last release's guide names only the proxy's own worker as its resolver.
-    const resolvers = (this.#order.release === "last" ? [worker] : agents).map(({ dns }) => dns);
+    const resolvers = agents.map(({ dns }) => dns);
     const config = must(manualBlocks("integrate/proxies#haproxy", "haproxy", fleet.installed)[0], "HAProxy's block");
     const file = join(worker.etc, "haproxy.cfg");
     writeFileSync(file, withResolvers(config, resolvers));

@@ -5,10 +5,11 @@ import { basename, join } from "node:path";
 import { skipBecause, type SkipOptions } from "@patina/base/testing";
 import { CHECKOUT } from "./programs.js";
 
-export type Release = "b09532c" | "b5eda3d" | "84c443d" | "83e042a2" | "00e4f0f2";
+const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82"] as const;
+export type Release = (typeof RELEASES)[number];
 
-/** Version 0.4.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
-export const LAST_RELEASE: Release = "00e4f0f2";
+/** Version 0.5.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
+export const LAST_RELEASE: Release = "6f3983d82";
 
 /** Version 0.1.0. These build only with all tools, and keep the compiled SQLite in its package. */
 const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];
@@ -38,7 +39,9 @@ export function commitNamed(name: string): string {
   const args = ["-C", CHECKOUT, "rev-parse", "--verify", "--short=7", "--end-of-options", `${name}^{commit}`];
   const { status, stdout } = spawnSync("git", args, { encoding: "utf8" });
   if (status !== 0) throw new Error(`there is no commit ${name}`);
-  return LAST_RELEASE.startsWith(stdout.trim()) ? LAST_RELEASE : stdout.trim();
+  const hash = stdout.trim();
+  // Git may abbreviate a release's hash to another length, and the release would then be built twice.
+  return RELEASES.find((release) => release.startsWith(hash) || hash.startsWith(release)) ?? hash;
 }
 
 /** Returns its directory. `commit` is a release or any other hash. Needs git and an npm registry. */

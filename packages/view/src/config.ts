@@ -102,14 +102,10 @@ export const routerLinkConfig: LinkConfig = {
   compareEveryMs: 6000,
 };
 
-/**
- * For the link over which a stale worker reads its own region through a router. It pings even without subscriptions,
- * and reconnects slowly because routers of earlier releases reject it every time.
- */
+/** For the link over which a stale worker reads its own region through a router. It pings even without subscriptions. */
 export const borrowingLinkConfig: Partial<LinkConfig> = {
   idlePingEveryMs: 1000,
   compareEveryMs: 2000,
-  redialMaxMs: 5000,
 };
 
 export interface ViewConfig {

@@ -47,9 +47,7 @@ async function listApps(options: Flags): Promise<void> {
   // Unfiltered JSON is sorted by name, because a script that pages through it could otherwise miss an app whose health
   // changes between two pages.
   const order = options.output === "json" && health === undefined ? "name" : "health";
-  // `hurt` is the API's older name for unhealthy, and the only one that routers of 0.4.0 know.
-  const filter = health === "unhealthy" ? "hurt" : health;
-  const query = { limit, after, order, ...(filter && { health: filter }) };
+  const query = { limit, after, order, ...(health && { health }) };
   const page = await agent.call(API.listAppHealth, { query });
   print(options.output, page, () => renderTable(["app", "regions", "health"], page.apps.map(rowOf)));
   if (page.next !== null) note(pc.dim(`${nextPageHint(page, health)} --after ${shellWord(page.next)}`));

@@ -6,7 +6,6 @@
  *    addresses, and it is suspect if it is recent and unusual.
  * 3. If there is neither, one general step, such as checking the spelling of the app's name.
  */
-import { REASON_TEXTS } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { ExplainFacts } from "./explain-facts.js";
 import type { NextStep } from "./explain-undo-command.js";
@@ -17,8 +16,6 @@ export interface Advice extends Verdict {
   readonly next: readonly NextStep[];
 }
 
-/** Maps a reason's text back to its code, because agents of 0.4.0 send only the text. */
-const CAUSE_BY_TEXT = new Map(Object.entries(REASON_TEXTS).map(([cause, text]) => [text, cause]));
 const CHECK_FLEET: NextStep = { advice: "See which part of the fleet has failed.", command: "patina status" };
 
 export function adviseOn(facts: ExplainFacts, nowMs: number, tag?: string): Advice {
@@ -43,9 +40,8 @@ export function adviseOn(facts: ExplainFacts, nowMs: number, tag?: string): Advi
 function machineFaults({ regions }: ExplainFacts): MachineFault[] {
   const faults: MachineFault[] = [];
   for (const { region, says: report } of regions) {
-    for (const machine of report?.not_passing_machines ?? []) {
-      const cause = machine.cause ?? CAUSE_BY_TEXT.get(machine.why);
-      if (cause !== undefined && cause !== "passing") faults.push({ region, cause, worker: machine.worker });
+    for (const { cause, worker } of report?.not_passing_machines ?? []) {
+      if (cause !== undefined && cause !== "passing") faults.push({ region, cause, worker });
     }
   }
   return faults;

@@ -77,7 +77,7 @@ export function disruptionIn(
 
 /** Returns the state that a machine needs to get traffic, such as `started`, or undefined if any state will do. */
 function stateThatGetsTraffic(report: ExplainFacts["regions"][number]["says"]): string | undefined {
-  // Agents of 0.4.0 do not report the state, so the default is assumed.
+  // If the region has not reported the state, the default is assumed.
   if (report?.started_state === undefined) return startedStateOf(defaultEndpointRules);
   return report.started_state ?? undefined; // The region reports null for "any state".
 }

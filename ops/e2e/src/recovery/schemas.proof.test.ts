@@ -126,7 +126,7 @@ test.skipIf(!hasRelease("00e4f0f2"))(
     writeFileSync(file, sql);
     await outputOf(fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "domains"));
     const { stderr } = await fleet.patina("region", "rollback", "--region", "iad", "--to", id, "--dry-run");
-    expect(stderr).toContain("iad-1: agents of 0.4.0 or earlier will NOT START if their schema files lack domains");
+    expect(stderr).toContain("iad-1: agents of 0.4.0 or earlier will NOT START if their schema files lack part of");
   },
   120_000,
 );

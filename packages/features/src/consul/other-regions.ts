@@ -32,10 +32,8 @@ export async function forwardToRoutersIfNeeded(
   if (routers.length === 0 || !(isOtherRegion || pathname === DATACENTERS)) return undefined;
   const otherRegionTimeoutMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
   const timeoutMs = isOtherRegion ? otherRegionTimeoutMs : DATACENTERS_WITHIN_MS;
-  searchParams.set("dc", dc); // The client may have used the alias `?datacenter=`, which 0.4.0 routers ignore.
-  const query = { request: `${pathname}?${searchParams.toString()}` };
   try {
-    const answer = await new PatinaClient(routers).call(API.relayConsul, { query, signal, timeoutMs });
+    const answer = await new PatinaClient(routers).call(API.relayConsul, { query: { request }, signal, timeoutMs });
     if (pathname !== DATACENTERS) return answer;
     // Clients assume that the first datacenter in the list is their own.
     return { ...answer, body: JSON.stringify([...new Set([ownRegion, ...(JSON.parse(answer.body) as string[])])]) };

@@ -20,6 +20,12 @@ import { type RunningAgent, namesOf } from "./running-agents.js";
 
 type Verdict = Omit<SchemaNote, "agents">;
 
+/** Every supported release reports its schema files. */
+const UNSUPPORTED_AGENT: Verdict = {
+  severity: "problem",
+  text: "agents of 0.4.0 or earlier will NOT START if their schema files lack part of the restored schema or conflict with it. Upgrade them first",
+};
+
 interface Restored {
   /** The path of the checkpoint's database file. */
   readonly database: string;
@@ -40,8 +46,8 @@ export async function schemaNotes(
   const restored = { database, schema: parseSchema(sql), isApplied: hasAppliedSchema(database) };
   const verdictCache = new Map<string, Verdict | undefined>();
   const judge = (answer: Answer<typeof API.getSchema>): Verdict | undefined => {
-    // Agents with the same files share one comparison. An old agent reports no files, so its schema's hash is used.
-    const key = JSON.stringify(answer.files ?? answer.hash);
+    // Agents with the same files share one comparison.
+    const key = JSON.stringify(answer.files ?? null);
     if (!verdictCache.has(key)) verdictCache.set(key, verdictOf(answer, restored));
     return verdictCache.get(key);
   };
@@ -69,11 +75,10 @@ function groupByVerdict(running: readonly RunningAgent[], verdicts: readonly (Ve
 }
 
 /** Compares one agent's schema files with the restored schema. Returns undefined if there is nothing to report. */
-function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
+function verdictOf({ files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
   const { schema, isApplied, database: databasePath } = restored;
 
-  // An agent of 0.4.0 or earlier does not report its files.
-  if (files === undefined) return isApplied ? undefined : verdictForOldAgent(schema, parseSchema(inUse));
+  if (files === undefined) return isApplied ? undefined : UNSUPPORTED_AGENT;
   // An agent with no configured paths uses the built-in files. It is normal for an applied schema to differ from those.
   if (files.paths.length === 0 && isApplied) return undefined;
   if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);
@@ -101,15 +106,4 @@ function warning(cause: string): Verdict {
 function problem(cause: string): Verdict {
   const text = `${cause}. The restored schema is used, and \`patina status\` will fail until the files match it`;
   return { severity: "problem", text };
-}
-
-/** Returns the verdict for an agent that reports no files. The agent's current schema stands in for its files. */
-function verdictForOldAgent(restored: Schema, inUse: Schema): Verdict | undefined {
-  const difference = compareFiles(restored, inUse);
-  if (difference.fits) return undefined;
-  const details = differenceText({ ...difference, adds: [] });
-  return {
-    severity: "problem",
-    text: `agents of 0.4.0 or earlier will NOT START if their schema files ${details}, as their present schema suggests. Upgrade them first`,
-  };
 }

@@ -52,7 +52,7 @@ export function relayedStatus(link: RegionLink | undefined, nowMs: number): Retu
     generation: ROUTER_GENERATION,
     lag_ms: routerBehindAgentMs,
     late: lateAppLags,
-    relays: true, // Confirms that this status is about the worker's region alone.
+    relays: true, // Workers of 0.5.0 disconnect from a router that omits this field.
     excluded: link.excluded, // A stale worker learns from this list that it has been drained or removed.
     ...(!link.isCurrent && { unreached: 1 }),
     ...(agentBehindRegionMs > 0 && { stale_ms: agentBehindRegionMs }),

@@ -1,7 +1,6 @@
 /**
  * Creates the link over which a worker with a stale replica reads its own region through a router. Each connection
- * begins with the request `only: <region>`, and a router that understands it marks its responses with `relays`. A
- * router of an earlier release ignores `only`, and is disconnected at its first response, before any app is requested.
+ * begins with the request `only: <region>`.
  */
 import type { EndpointRules } from "@patina/endpoints";
 import type { Clock } from "../clock.js";
@@ -22,14 +21,7 @@ export interface RelayLinkOptions {
 
 export function createRelayLink(region: string, options: RelayLinkOptions): RegionLink {
   const connect: Connect<RegionPart> = (api, events) => {
-    const channel = options.connect(api, {
-      ...events,
-      onReply: (reply) => {
-        // A response to a request has the field `answered`.
-        if ("answered" in reply && reply.relays !== true) events.onClosed("its release does not relay a region");
-        else events.onReply(reply);
-      },
-    });
+    const channel = options.connect(api, events);
     channel.send({ only: region });
     return channel;
   };

@@ -80,7 +80,7 @@ describe("compose", () => {
     }
   });
 
-  test("gives each agent its own certificate and no other", { timeout: 60_000 }, () => {
+  test("gives each agent its own certificate and no other", () => {
     const made = mkdtempSync(join(tmpdir(), "patina-compose-tls-"));
     try {
       execFileSync("sh", ["infra/compose/certificates.sh", made], { cwd: root, stdio: "pipe" });

@@ -15,7 +15,6 @@ const HALF = Math.floor(FEATURES.length / 2);
 
 test.for([FEATURES.slice(0, HALF), FEATURES.slice(HALF)].map((removed) => ({ removed })))(
   "without $removed",
-  { timeout: 300_000 },
   async ({ removed }) => {
     const home = copyCheckout(ROOT);
     onTestFinished(() => rmSync(home, { recursive: true, force: true }));

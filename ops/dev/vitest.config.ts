@@ -20,9 +20,9 @@ const COMMON: ProjectConfig = {
     { name: "needs-program", description: "Runs a program that Debian's base system does not have." },
     { name: "parser", description: "Feeds a parser damaged input, for PATINA_FUZZ_SECONDS if that is set." },
   ],
-  // These only end a test that hangs. Bulk writes take 45 s beside another test, so one minute failed on busy machines.
-  testTimeout: 180_000,
-  hookTimeout: 180_000,
+  // These only end a test that hangs, so they allow for a busy computer.
+  testTimeout: 300_000,
+  hookTimeout: 300_000,
   // The default of one second fails a right outcome on a busy machine.
   expect: { poll: { timeout: 20_000 } },
 };

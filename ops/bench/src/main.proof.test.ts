@@ -24,7 +24,7 @@ async function bench(...args: string[]): Promise<{ code: number; out: string; er
   return { code, out, err };
 }
 
-test("every line of JSON is a figure, and says whether a goal was reached", { timeout: 300_000 }, async () => {
+test("every line of JSON is a figure, and says whether a goal was reached", async () => {
   const { code, out, err } = await bench("store", "--quick", "-o", "json");
   expect({ code, err }).toEqual({ code: 0, err: "" });
   const figures = out

@@ -90,7 +90,7 @@ describe("a printed command is valid", () => {
     ),
   ];
 
-  test("in every finding, hint, alert and runbook", { timeout: 120_000 }, async () => {
+  test("in every finding, hint, alert and runbook", async () => {
     const refused: string[] = [];
     for (const [path, { line, isMention }] of printed) {
       if (NOT_ADVICE.has(`${path}: ${line}`)) continue;

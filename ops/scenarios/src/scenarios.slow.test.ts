@@ -4,14 +4,10 @@ import { expect, test } from "vitest";
 import { SCENARIOS } from "./list.js";
 import { playStalls } from "./slowness.js";
 
-test.each(SCENARIOS.map((scenario) => [scenario.id, scenario] as const))(
-  "scenario %s passes",
-  { timeout: 120_000 },
-  (_id, { play }) => {
-    expect([1, 2].flatMap((seed) => play(seed))).toEqual([]);
-  },
-);
+test.each(SCENARIOS.map((scenario) => [scenario.id, scenario] as const))("scenario %s passes", (_id, { play }) => {
+  expect([1, 2].flatMap((seed) => play(seed))).toEqual([]);
+});
 
-test("without the check for late timers, stalled nodes accuse running ones", { timeout: 120_000 }, () => {
+test("without the check for late timers, stalled nodes accuse running ones", () => {
   expect(playStalls(1, { ...defaultMembershipConfig, lateTickMs: Infinity }).accused).toBeGreaterThan(20);
 });

@@ -88,7 +88,7 @@ test("a write goes on to the next agent after a wrong URL, or a connection that 
   expect(last.requests).toBe(1);
 });
 
-test("a watch leaves an agent that never begins its answer", { timeout: 30_000 }, async () => {
+test("a watch leaves an agent that never begins its answer", async () => {
   const silent = await serve(() => undefined);
   const router = await serve(
     (_, response) => void response.write('{"snapshot":{"app":"a","regions":[],"complete":true},"token":"1"}\n'),
@@ -201,7 +201,7 @@ test("no list waits for a first agent that is frozen, and that agent has one tri
   await expect.poll(answering).toBe("a");
 });
 
-test("a watch does not return to a first agent that cannot tell where the app is", { timeout: 30_000 }, async () => {
+test("a watch does not return to a first agent that cannot tell where the app is", async () => {
   const lineOf = (more: object): string => `${JSON.stringify({ snapshot: { regions: [], ...more }, token: "1" })}\n`;
   const a = await serve((_, response) => {
     if (a.requests === 1) response.destroy();

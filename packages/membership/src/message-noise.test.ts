@@ -28,24 +28,19 @@ const VALID = MESSAGES.map((_, i) => {
   return Uint8Array.from(parts.flatMap((part) => [...part]));
 });
 
-test(
-  `${CASES} damaged datagrams throw only MalformedError, and never decode to more than their size allows`,
-  { timeout: 60_000 },
-  () => {
-    const rng = new Rng(6);
-    const counts = { refused: 0, foreign: 0, read: 0 };
-    for (let i = 0; i < CASES; i++) {
-      const bytes = i % 4 === 0 ? randomBytes(120, rng) : mutateBytes(must(rng.pick(VALID), "a datagram"), rng);
-      try {
-        const datagram = decodeDatagram(bytes, cluster, limits);
-        if (weightOf(datagram) > weightMax(bytes))
-          throw new Error(`${bytes.length} bytes became ${weightOf(datagram)}`);
-        counts[datagram === "foreign-cluster" ? "foreign" : "read"]++;
-      } catch (thrown) {
-        if (!(thrown instanceof MalformedError)) throw thrown;
-        counts.refused++;
-      }
+test(`${CASES} damaged datagrams throw only MalformedError, and never decode to more than their size allows`, () => {
+  const rng = new Rng(6);
+  const counts = { refused: 0, foreign: 0, read: 0 };
+  for (let i = 0; i < CASES; i++) {
+    const bytes = i % 4 === 0 ? randomBytes(120, rng) : mutateBytes(must(rng.pick(VALID), "a datagram"), rng);
+    try {
+      const datagram = decodeDatagram(bytes, cluster, limits);
+      if (weightOf(datagram) > weightMax(bytes)) throw new Error(`${bytes.length} bytes became ${weightOf(datagram)}`);
+      counts[datagram === "foreign-cluster" ? "foreign" : "read"]++;
+    } catch (thrown) {
+      if (!(thrown instanceof MalformedError)) throw thrown;
+      counts.refused++;
     }
-    expect(Math.min(...Object.values(counts))).toBeGreaterThan(100);
-  },
-);
+  }
+  expect(Math.min(...Object.values(counts))).toBeGreaterThan(100);
+});

@@ -74,7 +74,7 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
   } as unknown as Daemon;
 };
 
-test("held removals are sent once an operator confirms them", { timeout: 30_000 }, async () => {
+test("held removals are sent once an operator confirms them", async () => {
   isReplaced = false;
   let tell: (event: AgentEvent) => void = () => undefined;
   const daemon = processOf((listener) => (tell = listener));
@@ -103,7 +103,7 @@ test("held removals are sent once an operator confirms them", { timeout: 30_000 
   }
 });
 
-test("a replaced region logs one error, and stops sending", { timeout: 30_000 }, async () => {
+test("a replaced region logs one error, and stops sending", async () => {
   const daemon = processOf(() => undefined);
   const driver = new PublisherDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined });
   driver.start();

@@ -95,31 +95,27 @@ const machine = (i: number, updatedMs: number, state = "started"): RowWrite => {
 };
 const sentRows = (): number => told.reduce((sum, effect) => sum + (effect.kind === "send" ? effect.rows.length : 0), 0);
 
-test(
-  "100,000 machine updates without a transition put nothing on the way to the global tier",
-  { timeout: 120_000 },
-  () => {
-    start();
-    write(Array.from({ length: BATCH }, (_, i) => machine(i, 0)));
-    runFor(5000);
-    // A new publisher reports its apps with its first audit.
-    step({ kind: "index", rows: [] });
-    expect(sentRows()).toBe(APPS);
-    told = [];
-    for (let batch = 1; batch <= UPDATES / BATCH; batch++) {
-      write(Array.from({ length: BATCH }, (_, i) => machine(i, batch)));
-      runFor(100);
-    }
-    expect(database.read("SELECT count(*) FROM machines WHERE updated_ms = ?", [BigInt(UPDATES / BATCH)])).toEqual([
-      [1000n],
-    ]);
-    expect(border.touchedCount).toBe(0);
-    expect(told.filter(({ kind }) => kind !== "heartbeat" && !kind.startsWith("read-"))).toEqual([]);
-    write([machine(0, 1, "stopped"), ...Array.from({ length: 9 }, (_, i) => machine((i + 1) * APPS, 1, "stopped"))]);
+test("100,000 machine updates without a transition put nothing on the way to the global tier", () => {
+  start();
+  write(Array.from({ length: BATCH }, (_, i) => machine(i, 0)));
+  runFor(5000);
+  // A new publisher reports its apps with its first audit.
+  step({ kind: "index", rows: [] });
+  expect(sentRows()).toBe(APPS);
+  told = [];
+  for (let batch = 1; batch <= UPDATES / BATCH; batch++) {
+    write(Array.from({ length: BATCH }, (_, i) => machine(i, batch)));
     runFor(100);
-    expect(sentRows()).toBe(1); // All of the app's machines have stopped, which changes its class.
-  },
-);
+  }
+  expect(database.read("SELECT count(*) FROM machines WHERE updated_ms = ?", [BigInt(UPDATES / BATCH)])).toEqual([
+    [1000n],
+  ]);
+  expect(border.touchedCount).toBe(0);
+  expect(told.filter(({ kind }) => kind !== "heartbeat" && !kind.startsWith("read-"))).toEqual([]);
+  write([machine(0, 1, "stopped"), ...Array.from({ length: 9 }, (_, i) => machine((i + 1) * APPS, 1, "stopped"))]);
+  runFor(100);
+  expect(sentRows()).toBe(1); // All of the app's machines have stopped, which changes its class.
+});
 
 /** The border's view of a complete region, whose parts a test can change. */
 function settled(view: RegionView): RegionView {

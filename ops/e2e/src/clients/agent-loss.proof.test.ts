@@ -122,7 +122,7 @@ async function startProxies(): Promise<void> {
 
 const PROGRAMS = needs("haproxy", "caddy", "nginx", "traefik", "envoy", "dnsmasq");
 
-describe("the guide's proxies", { ...PROGRAMS, timeout: 300_000 }, () => {
+describe("the guide's proxies", PROGRAMS, () => {
   beforeAll(async () => {
     const settings = ({ xds: address }: Host) => ({
       ...NO_CREDENTIALS,
@@ -134,12 +134,12 @@ describe("the guide's proxies", { ...PROGRAMS, timeout: 300_000 }, () => {
     port = await freePorts(1);
     await startProxies();
     await deploy(ALL);
-  }, 300_000);
+  });
 
   afterAll(async () => {
     await Promise.all(endings.map(async (end) => end()));
     await fleet.stop();
-  }, 60_000);
+  });
 
   test("follow a deploy while their first agent answers SERVFAIL, if they are HAProxy or nginx", async () => {
     // Without routers, a worker of another region cannot tell where the app runs.

@@ -18,7 +18,7 @@ let worker: Host;
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1 }, { "consul.anonymous": "read" });
   worker = fleet.host("iad-1");
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -70,7 +70,7 @@ test("the list of apps has the hurt ones first, and its pages have each app once
   });
   expect((await fleet.patina("status", "--fail-on", "warning")).status).toBe(7);
   await expect.poll(async () => fleet.host("global-1").metric("patina_down_apps"), SOON).toBe(3);
-}, 120_000);
+});
 
 test("after a wrong DELETE, the commands that `status` suggests bring the app back", async () => {
   await worker.client.call(API.createCheckpoint);
@@ -87,7 +87,7 @@ test("after a wrong DELETE, the commands that `status` suggests bring the app ba
   expect(await undoAsSuggested(fleet, explained)).toContain("6 rows written");
   await expect.poll(emptied, SOON).toMatchObject({ apps: [] });
   await worker.client.transact(["DELETE FROM machines"]);
-}, 120_000);
+});
 
 test("any number of failing machines is counted, and an app whose checks all fail is reported", async () => {
   const services = Array.from({ length: MACHINES }, (_, n) => {
@@ -119,7 +119,7 @@ test("any number of failing machines is counted, and an app whose checks all fai
 
   await stop();
   await expectCounts(0, 0, MACHINES - 2);
-}, 180_000);
+});
 
 test("weights of files and registrations reach Consul's clients, and nobody sees a reserved tag", async () => {
   const { url, put } = await register("weights", [
@@ -138,7 +138,7 @@ test("weights of files and registrations reach Consul's clients, and nobody sees
     expect(await (await fetch(`${url}/${path}`)).text()).not.toContain("patina.");
   const targets = async (): Promise<unknown> => worker.client.request("/v1/discovery/prometheus?app=shop&all=true");
   await expect.poll(targets, SOON).toMatchObject([1, 2].map(() => ({ labels: { __meta_patina_tags: ",a," } })));
-}, 120_000);
+});
 
 test("without a router, `apps resolve` and `apps explain` ask a worker, and a drain names the apps that it could not check", async () => {
   await worker.client.transact([
@@ -158,4 +158,4 @@ test("without a router, `apps resolve` and `apps explain` ask a worker, and a dr
     only_here: null,
     unchecked: { apps: expect.arrayContaining(["g"]) },
   });
-}, 120_000);
+});

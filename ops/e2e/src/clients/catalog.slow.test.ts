@@ -31,7 +31,7 @@ beforeAll(async () => {
   await add("fra-1", "web-3", "started");
   await add("fra-1", "web-4", "destroyed");
   await add("fra-1", "far-1", "started", "[broken", "{broken");
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 

@@ -84,7 +84,7 @@ async function expectRightRouting(agent: Host, name: string): Promise<void> {
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1 });
-}, 60_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -95,41 +95,37 @@ test.each([
   expectRightRouting(fleet.host(agent), app),
 );
 
-test(
-  "the example proxy loses no request while the example scheduler replaces machines",
-  { timeout: 60_000 },
-  async () => {
-    const iad = fleet.host("iad-1");
-    await put(fleet.host("fra-1"), "shop", [""]);
-    await put(iad, "shop", [""]);
-    const scheduler = await startExample(fleet, "scheduler", [iad], ["shop", "3", "iad-1", "127.0.0.1"]);
-    await expect.poll(scheduler.output).toBe("started 3 machines, in place of 1\n");
-    // Nothing listens there, so requests need their second try.
-    await iad.client.transact([
-      "INSERT INTO machines (id, app, state, address) VALUES ('dead', 'shop', 'started', '127.0.0.1:1')",
-    ]);
-    const { url } = await startExampleProxy(fleet, [iad], "shop");
-    const answering = async (): Promise<string[]> => {
-      const ids = new Set<string>();
-      for (let n = 0; n < 20; n++) {
-        const response = await fetch(url, n % 2 === 0 ? {} : { method: "POST", body: "x".repeat(1000) });
-        expect(response.status).toBe(200);
-        ids.add((await response.text()).trim());
-      }
-      return [...ids].sort();
-    };
-    const [stopped, ...others] = await answering();
-    expect(others).toHaveLength(2);
-    await iad.client.transact([["UPDATE machines SET state = 'stopped' WHERE id = ?", [stopped]]]);
-    await expect.poll(scheduler.output).toContain(`replaced ${stopped} by `);
-    const wanted = [...others, must(/ by (\S+)/.exec(scheduler.output())?.[1], "a new id")].sort().join();
-    await until("the new machine serves in place of the old one", async () => (await answering()).join() === wanted);
-    await scheduler.stop("SIGINT");
-    expect((await iad.client.query("SELECT id FROM machines WHERE app = 'shop'")).rows).toEqual([["dead"]]);
-    for (const name of ["proxy", "scheduler"])
-      expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(75);
-  },
-);
+test("the example proxy loses no request while the example scheduler replaces machines", async () => {
+  const iad = fleet.host("iad-1");
+  await put(fleet.host("fra-1"), "shop", [""]);
+  await put(iad, "shop", [""]);
+  const scheduler = await startExample(fleet, "scheduler", [iad], ["shop", "3", "iad-1", "127.0.0.1"]);
+  await expect.poll(scheduler.output).toBe("started 3 machines, in place of 1\n");
+  // Nothing listens there, so requests need their second try.
+  await iad.client.transact([
+    "INSERT INTO machines (id, app, state, address) VALUES ('dead', 'shop', 'started', '127.0.0.1:1')",
+  ]);
+  const { url } = await startExampleProxy(fleet, [iad], "shop");
+  const answering = async (): Promise<string[]> => {
+    const ids = new Set<string>();
+    for (let n = 0; n < 20; n++) {
+      const response = await fetch(url, n % 2 === 0 ? {} : { method: "POST", body: "x".repeat(1000) });
+      expect(response.status).toBe(200);
+      ids.add((await response.text()).trim());
+    }
+    return [...ids].sort();
+  };
+  const [stopped, ...others] = await answering();
+  expect(others).toHaveLength(2);
+  await iad.client.transact([["UPDATE machines SET state = 'stopped' WHERE id = ?", [stopped]]]);
+  await expect.poll(scheduler.output).toContain(`replaced ${stopped} by `);
+  const wanted = [...others, must(/ by (\S+)/.exec(scheduler.output())?.[1], "a new id")].sort().join();
+  await until("the new machine serves in place of the old one", async () => (await answering()).join() === wanted);
+  await scheduler.stop("SIGINT");
+  expect((await iad.client.query("SELECT id FROM machines WHERE app = 'shop'")).rows).toEqual([["dead"]]);
+  for (const name of ["proxy", "scheduler"])
+    expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(75);
+});
 
 test("the example proxy forwards WebSockets, and answers 502 if no machine accepts one", async () => {
   const iad = fleet.host("iad-1");
@@ -164,36 +160,32 @@ test("the example proxy forwards WebSockets, and answers 502 if no machine accep
   await expect(open("room")).rejects.toThrow("502");
 });
 
-test(
-  "lists outlast all agents and return to the first one, while rows stay with the next",
-  { timeout: 90_000 },
-  async () => {
-    const [iad, fra] = [fleet.host("iad-1"), fleet.host("fra-1")];
-    await Promise.all([put(iad, "home", [""]), put(fra, "home", [""])]);
-    // Two clients, so that neither the stream nor the calls return only through the other's trial.
-    const [app, patina] = [await follow(connectTo(iad, fra), "home"), connectTo(iad, fra)];
-    const orders = async (): Promise<unknown[]> => [
-      app.pick()?.region,
-      (await patina.endpoints("home")).endpoints[0]?.region,
-      (await patina.resolve("home")).regions[0]?.region,
-    ];
-    await expect.poll(() => app.endpoints.length).toBe(2);
-    await iad.kill();
-    await expect.poll(orders).toEqual(["fra", "fra", "fra"]);
-    await iad.start();
-    await expect.poll(orders).toEqual(["iad", "iad", "iad"]);
-    expect(await patina.query`SELECT id FROM machines WHERE app = 'home'`).toEqual([{ id: "home-fra-0" }]);
+test("lists outlast all agents and return to the first one, while rows stay with the next", async () => {
+  const [iad, fra] = [fleet.host("iad-1"), fleet.host("fra-1")];
+  await Promise.all([put(iad, "home", [""]), put(fra, "home", [""])]);
+  // Two clients, so that neither the stream nor the calls return only through the other's trial.
+  const [app, patina] = [await follow(connectTo(iad, fra), "home"), connectTo(iad, fra)];
+  const orders = async (): Promise<unknown[]> => [
+    app.pick()?.region,
+    (await patina.endpoints("home")).endpoints[0]?.region,
+    (await patina.resolve("home")).regions[0]?.region,
+  ];
+  await expect.poll(() => app.endpoints.length).toBe(2);
+  await iad.kill();
+  await expect.poll(orders).toEqual(["fra", "fra", "fra"]);
+  await iad.start();
+  await expect.poll(orders).toEqual(["iad", "iad", "iad"]);
+  expect(await patina.query`SELECT id FROM machines WHERE app = 'home'`).toEqual([{ id: "home-fra-0" }]);
 
-    const retried: PatinaError[] = [];
-    const alone = await follow(withOptions(connectTo(iad), { onRetry: (error) => retried.push(error) }), "home");
-    await iad.kill();
-    await until("it has tried three times", () => retried.length >= 3);
-    await untilPicked(alone, { "iad-0": 100 });
-    await iad.start();
-    await put(iad, "home", ["", ""]);
-    await untilPicked(alone, { "iad-0": 50, "iad-1": 50 });
-  },
-);
+  const retried: PatinaError[] = [];
+  const alone = await follow(withOptions(connectTo(iad), { onRetry: (error) => retried.push(error) }), "home");
+  await iad.kill();
+  await until("it has tried three times", () => retried.length >= 3);
+  await untilPicked(alone, { "iad-0": 100 });
+  await iad.start();
+  await put(iad, "home", ["", ""]);
+  await untilPicked(alone, { "iad-0": 50, "iad-1": 50 });
+});
 
 test("without routers, a proxy leaves a stopped app, and finds the agent that knows a far one", async () => {
   const [iad, fra, router] = [fleet.host("iad-1"), fleet.host("fra-1"), fleet.host("global-1")];
@@ -212,7 +204,7 @@ test("without routers, a proxy leaves a stopped app, and finds the agent that kn
   const patina = withOptions(connectTo(iad, fra), { onRetry: ({ code }) => codes.push(code) });
   await untilPicked(await follow(patina, "far"), { "fra-0": 100 });
   expect(codes).toEqual(["app-unknown"]);
-}, 60_000);
+});
 
 test("a refused token fails the start, and later is reported while the list stays", async () => {
   const { api, client } = fleet.host("fra-1");
@@ -247,7 +239,7 @@ test("a followed app passes over a router that refuses its token, and ages while
   await iad.start();
   await put(iad, "aged", ["", ""]);
   await untilPicked(app, { "iad-0": 50, "iad-1": 50 });
-}, 60_000);
+});
 
 test("a followed app leaves a worker that is cut off from its region and its router", async () => {
   const [first, second] = [fleet.host("iad-1"), await fleet.add("iad")];
@@ -258,7 +250,7 @@ test("a followed app leaves a worker that is cut off from its region and its rou
   onTestFinished(async () => fleet.heal());
   await second.client.transact(["UPDATE machines SET address = 'moved.test:1' WHERE app = 'cut'"]);
   await until("the list has the new address", () => app.pick()?.host === "moved.test");
-}, 90_000);
+});
 
 test.skipIf(!hasRelease(LAST_RELEASE))(
   "an agent of the last release gives the same routing",

@@ -61,7 +61,7 @@ const optionsFor = (cluster: string): ConnectOptions => ({
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 2 });
   tokens = { iad: await fleet.token("iad", "write"), global: await fleet.token("global", "read") };
-}, 60_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -84,61 +84,53 @@ test("resolves an app, says when it is absent, and asks the next agent when one 
   expect(lost).toMatchObject({ code: "agent-unreachable", retryable: true });
 });
 
-test(
-  "a watch gives the whole placement each time, also after its router was restarted",
-  { timeout: 60_000 },
-  async () => {
-    const write = connectTo("iad-1");
-    const seen: string[] = [];
-    const over = new AbortController();
-    const watching = (async () => {
-      const routers = connectTo("global-1", "global-2");
-      for await (const { regions } of routers.watch("seen", { signal: over.signal })) {
-        seen.push(
-          regions
-            .flatMap(({ instances }) => instances.map(({ id }) => String(id)))
-            .toSorted((a, b) => a.localeCompare(b))
-            .join(),
-        );
-      }
-    })().catch(() => undefined);
-    const has = async (ids: string): Promise<number> => until(`the watch has ${ids}`, async () => seen.at(-1) === ids);
-    await write.execute`INSERT INTO machines (id, app, state, worker) VALUES ('s-1', 'seen', 'started', 'iad-1')`;
-    await has("s-1");
-    await fleet.host("global-1").stop();
-    await write.execute`INSERT INTO machines (id, app, state, worker) VALUES ('s-2', 'seen', 'started', 'iad-1')`;
-    await has("s-1,s-2");
-    fleet.host("global-1").launch();
-    over.abort();
-    await watching;
-  },
-);
+test("a watch gives the whole placement each time, also after its router was restarted", async () => {
+  const write = connectTo("iad-1");
+  const seen: string[] = [];
+  const over = new AbortController();
+  const watching = (async () => {
+    const routers = connectTo("global-1", "global-2");
+    for await (const { regions } of routers.watch("seen", { signal: over.signal })) {
+      seen.push(
+        regions
+          .flatMap(({ instances }) => instances.map(({ id }) => String(id)))
+          .toSorted((a, b) => a.localeCompare(b))
+          .join(),
+      );
+    }
+  })().catch(() => undefined);
+  const has = async (ids: string): Promise<number> => until(`the watch has ${ids}`, async () => seen.at(-1) === ids);
+  await write.execute`INSERT INTO machines (id, app, state, worker) VALUES ('s-1', 'seen', 'started', 'iad-1')`;
+  await has("s-1");
+  await fleet.host("global-1").stop();
+  await write.execute`INSERT INTO machines (id, app, state, worker) VALUES ('s-2', 'seen', 'started', 'iad-1')`;
+  await has("s-1,s-2");
+  fleet.host("global-1").launch();
+  over.abort();
+  await watching;
+});
 
-test(
-  "a live query gives all rows in order each time, and misses nothing while its agent is down",
-  { timeout: 60_000 },
-  async () => {
-    const [first, second] = [connectTo("iad-1"), connectTo("iad-2", "iad-1")];
-    let latest = "";
-    const following = second.live<{ id: string }>`SELECT id FROM machines WHERE app = ${"live"} ORDER BY id DESC`;
-    const done = (async () => {
-      for await (const rows of following) {
-        latest = rows.map(({ id }) => id).join();
-        if (latest === "l-3,l-2") break;
-      }
-    })();
-    const has = async (ids: string): Promise<number> => until(`the query has ${ids}`, async () => latest === ids);
-    await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-1', 'live', 'iad-1')`;
-    await has("l-1");
-    await fleet.host("iad-2").stop();
-    await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-2', 'live', 'iad-1')`;
-    await has("l-2,l-1");
-    fleet.host("iad-2").launch();
-    await first.execute`DELETE FROM machines WHERE id = 'l-1'`;
-    await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-3', 'live', 'iad-1')`;
-    await done;
-  },
-);
+test("a live query gives all rows in order each time, and misses nothing while its agent is down", async () => {
+  const [first, second] = [connectTo("iad-1"), connectTo("iad-2", "iad-1")];
+  let latest = "";
+  const following = second.live<{ id: string }>`SELECT id FROM machines WHERE app = ${"live"} ORDER BY id DESC`;
+  const done = (async () => {
+    for await (const rows of following) {
+      latest = rows.map(({ id }) => id).join();
+      if (latest === "l-3,l-2") break;
+    }
+  })();
+  const has = async (ids: string): Promise<number> => until(`the query has ${ids}`, async () => latest === ids);
+  await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-1', 'live', 'iad-1')`;
+  await has("l-1");
+  await fleet.host("iad-2").stop();
+  await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-2', 'live', 'iad-1')`;
+  await has("l-2,l-1");
+  fleet.host("iad-2").launch();
+  await first.execute`DELETE FROM machines WHERE id = 'l-1'`;
+  await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-3', 'live', 'iad-1')`;
+  await done;
+});
 
 test("objects are written on condition, and errors have codes", async () => {
   const machines = connectTo("iad-1").table("machines");

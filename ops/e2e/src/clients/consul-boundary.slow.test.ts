@@ -41,7 +41,7 @@ beforeAll(async () => {
   at.worker = withoutTls(worker.consul);
   at.router = withoutTls(fleet.host("global-1").consul);
   await until("the registrar has started", () => registrar.output().includes("registering for iad-1"));
-}, 120_000);
+});
 
 afterAll(async () => {
   await registrar?.stop();

@@ -25,7 +25,7 @@ beforeAll(async () => {
   await untilConsistent(fleet, WITHIN_MS);
   await until("the router lists all machines", async () => (await listed("global-1")) === 6, WITHIN_MS);
   [worker, router] = await Promise.all([Documented.at(fleet.host("iad-1")), Documented.at(fleet.host("global-1"))]);
-}, 180_000);
+});
 afterAll(async () => fleet.stop());
 
 async function listed(host: string): Promise<number | undefined> {

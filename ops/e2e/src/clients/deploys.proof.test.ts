@@ -155,14 +155,14 @@ beforeAll(async () => {
   await Promise.all(starting);
   await deploy();
   await Promise.all([...proxies.values()].map(async ({ requests }) => requests.stop()));
-}, 240_000);
+});
 
 afterAll(async () => {
   await Promise.all([...proxies.values()].map(async ({ requests }) => requests.stop()));
   await Promise.all(tools.map(async ({ stop }) => stop()));
   for (const { server } of machines) server.close().closeAllConnections();
   await fleet.stop();
-}, 60_000);
+});
 
 for (const { name, title } of SETUPS) {
   test(

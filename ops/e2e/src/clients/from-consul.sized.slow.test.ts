@@ -132,7 +132,7 @@ beforeAll(async () => {
   policy = must((await admin("acl/policy", { Name: "patina", Rules: READ_ALL }))["ID"], "a policy");
   await giveToken();
   registrar = register("--from-consul");
-}, 120_000);
+});
 
 afterAll(async () => fleet?.stop());
 

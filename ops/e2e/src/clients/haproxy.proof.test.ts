@@ -119,7 +119,7 @@ beforeAll(async () => {
     "iad knows the machines of fra",
     async () => (await listedShares().catch(() => undefined))?.has(IAD) === true,
   );
-}, 90_000);
+});
 
 afterAll(async () => {
   for (const close of closings) close();

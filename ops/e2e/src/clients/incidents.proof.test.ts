@@ -108,7 +108,7 @@ function allowWrites(isAllowed: boolean): void {
   else writeFileSync(path, "");
 }
 
-describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
+describe("on call", needs("chromium"), () => {
   beforeAll(async () => {
     fleet = await startQuietFleet({ global: 1, iad: 3, syd: 2 }, { ...SCHEDULED, "api.anonymous": "read" });
     const on = (app: string, ...names: string[]) => names.map((name) => ({ app, worker: fleet.host(name) }));
@@ -128,7 +128,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     browser = await startBrowser();
     page = await browser.newPage();
     await open("");
-  }, 300_000);
+  });
 
   afterEach(async () => {
     await open("");
@@ -139,7 +139,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     tunnel.close();
     await browser.close();
     await fleet.stop();
-  }, 60_000);
+  });
 
   test("a wrong DELETE", async () => {
     await expectRepaired("DELETE FROM machines WHERE worker = 'iad-2'", async () => {

@@ -192,7 +192,7 @@ describe("a healthy fleet", needsRealNetwork("haproxy", "nginx", "envoy", "caddy
     await fleet.delay(fleet.hosts("fra"), 90);
     await Promise.all(fleet.workers.map(serveMachines));
     await registerCanary(must(fleet.hosts("iad")[0], "a worker"));
-  }, 120_000);
+  });
   afterAll(async () => {
     health.close().closeAllConnections();
     await fleet.stop();
@@ -200,7 +200,6 @@ describe("a healthy fleet", needsRealNetwork("haproxy", "nginx", "envoy", "caddy
 
   test.each(CLIENTS)(
     "keeps the requests of $name near, and divides them by the shares",
-    { timeout: 180_000 },
     async ({ name, start, knows }) => {
       await untilCanaryIsOut();
       const outcomes = await start();

@@ -60,7 +60,7 @@ test("the command, the tunnel, the page and the metric agree on each finding's s
       .poll(everywhere, { timeout: 30_000, interval: 250 })
       .toEqual({ command: wanted, tunnel: wanted, page: wanted, metric: wanted });
   }
-}, 120_000);
+});
 
 function severitiesIn(facts: FleetFacts): Record<string, string> {
   return Object.fromEntries(flattenFindings(judgeFleet(facts)).map(({ name, severity }) => [name, severity]));

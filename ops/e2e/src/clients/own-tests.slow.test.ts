@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 
 const printed = (language: string): string => manualBlocks("use/client#An agent for your tests", language).join("");
 
-test("a user's test runs against one agent with the user's schema", { timeout: 120_000 }, async () => {
+test("a user's test runs against one agent with the user's schema", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-project-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   symlinkSync(join(CHECKOUT, "node_modules"), join(dir, "node_modules"));

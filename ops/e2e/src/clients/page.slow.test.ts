@@ -93,7 +93,7 @@ test("the page has less than 150 kB, compressed", () => {
   expect(files.reduce((sum, name) => sum + gzipSync(readFileSync(join(dir, name))).length, 0)).toBeLessThan(150_000);
 });
 
-describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
+describe("in a browser", needs("chromium"), () => {
   beforeAll(async () => {
     fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1, syd: 2 }, SCHEDULED);
     await fleet.host("global-1").restart({ "api.anonymous": "read" });
@@ -114,14 +114,14 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
       "request",
       (request) => (request.url().startsWith(origin) && request.method() === "GET") || faults.push(request.url()),
     );
-  }, 240_000);
+  });
 
   afterEach(expectNoFaults);
 
   afterAll(async () => {
     await browser.close();
     await fleet.stop();
-  }, 60_000);
+  });
 
   test("the keyboard leads through the four views", async () => {
     await page.goto(origin);

@@ -39,12 +39,12 @@ beforeAll(async () => {
   const sql = "INSERT INTO machines (id, app, state, address) VALUES (?, 'hello', 'started', ?)";
   await fleet.client("iad-1").transact(HOSTS.map((host) => [sql, [host, `${host}:${port}`]]));
   await until("the router has the region", async () => (await fetch(`${consul.origin}/v1/catalog/services`)).ok);
-}, 90_000);
+});
 
 afterAll(async () => {
   for (const server of machines) server.close().closeAllConnections();
   await fleet.stop();
-}, 60_000);
+});
 
 async function follow({ hosts, stop }: Pick<RunningTool, "hosts" | "stop">): Promise<void> {
   onTestFinished(async () => stop());
@@ -70,9 +70,7 @@ async function followLines({ output, stop }: Started): Promise<void> {
 }
 
 for (const tool of TOOLS) {
-  test(`${tool} follows an app`, { ...needs(...programsOf(tool)), timeout: 120_000 }, async () =>
-    follow(await startTool(fleet, tool, port)),
-  );
+  test(`${tool} follows an app`, needs(...programsOf(tool)), async () => follow(await startTool(fleet, tool, port)));
 }
 
 const consulSd = (
@@ -84,10 +82,7 @@ const hasConsulSd = succeeds('grep -qa hashicorp/consul/api "$(command -v promet
 
 test(
   "Prometheus follows it with consul_sd",
-  {
-    ...skipBecause(hasConsulSd ? undefined : "not installed: a Prometheus with consul_sd, which Debian's lacks"),
-    timeout: 120_000,
-  },
+  skipBecause(hasConsulSd ? undefined : "not installed: a Prometheus with consul_sd, which Debian's lacks"),
   async () => follow(await startTool(fleet, "prometheus", port, consulSd(consul.host))),
 );
 

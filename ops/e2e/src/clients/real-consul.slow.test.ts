@@ -197,7 +197,7 @@ describe("beside a real Consul", () => {
     at.registrar = `http://${address}`;
     at.worker = withoutTls(worker.consul);
     at.router = withoutTls(fleet.host("global-1").consul);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await Promise.all(programs.map(async ({ stop }) => stop()));

@@ -35,7 +35,7 @@ beforeAll(async () => {
   ({ ip } = fleet.host("iad-1"));
   command = ["register", "--agent", `unix:${fleet.host("iad-1").socket}`, "--state", fleet.dir];
   await fleet.client("iad-1").transact(["INSERT INTO machines (id, app, worker) VALUES ('by-hand', 'mine', 'iad-1')"]);
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -51,7 +51,7 @@ async function expectRows(app: string, text: string): Promise<void> {
   await expect.poll(async () => (await fleet.client("iad-1").query([sql, [app]])).rows.join(), SOON).toBe(text);
 }
 
-test("Podman's containers come and go", { ...needsPodman(), timeout: 120_000 }, async () => {
+test("Podman's containers come and go", needsPodman(), async () => {
   const [podman, port] = [await startPodman(), await freePorts(1)];
   onTestFinished(podman.stop, 60_000);
   await register("--docker", podman.socket);
@@ -359,7 +359,7 @@ test("a registrar that starts before its agent waits for it, but not with --leav
   await host.start();
   for (const { output } of registrars)
     await expect.poll(output, SOON).toMatch(/registering (for iad-1|the pods of east)/);
-}, 120_000);
+});
 
 test("--leave removes the registered rows and no others", async () => {
   expect((await runPatina([...command, "--consul", "0.0.0.0:8500"])).status).toBe(2);

@@ -26,7 +26,7 @@ async function expectEverywhere(ids: readonly string[]): Promise<void> {
   for (const host of [own, peer, oldPeer, oldRouter]) await expectPassing(host, ["plain", ...ids]);
 }
 
-describe.skipIf(!hasRelease(LAST_RELEASE))("a scheduler's lease", { ...needsRealNetwork(), timeout: 240_000 }, () => {
+describe.skipIf(!hasRelease(LAST_RELEASE))("a scheduler's lease", needsRealNetwork(), () => {
   beforeAll(async () => {
     const release = buildRelease(LAST_RELEASE);
     fleet = await startQuietFleet({ global: 0, iad: 0 }, {}, { network: "real" });

@@ -44,7 +44,7 @@ test("a refused request names its cause, and leaves no lease", async () => {
   expect(await leasesOf(worker, worker)).toEqual({});
 });
 
-test("the example's rows stop passing when it is killed, and pass when it returns", { timeout: 120_000 }, async () => {
+test("the example's rows stop passing when it is killed, and pass when it returns", async () => {
   const start = async () => {
     const started = await startExample(fleet, "scheduler", [worker], ["web", "2", "iad-1"]);
     await expect.poll(started.output, SOON).toContain("started 2 machines");
@@ -80,7 +80,7 @@ test("the example's rows stop passing when it is killed, and pass when it return
   expect(await leasesOf(worker, worker)).toEqual({});
 });
 
-test("leases are limited, survive a restart of the agent, and free their places", { timeout: 120_000 }, async () => {
+test("leases are limited, survive a restart of the agent, and free their places", async () => {
   const failures: PatinaError[] = [];
   const held = await holdLease(withOptions(clientAt(worker), { onRetry: (error) => failures.push(error) }), "held");
   onTestFinished(() => held.close());

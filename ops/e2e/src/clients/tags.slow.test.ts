@@ -21,7 +21,7 @@ beforeAll(async () => {
   const settings = ({ xds }: Host) => ({ "checkpoint.schedule": "off", xds: { address: xds, anonymous: "read" } });
   fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { settings });
   worker = fleet.host("iad-1");
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const tagOf = (ip: string, primary: string): string => (ip === primary ? "primary" : "replica");
@@ -43,7 +43,7 @@ async function dig(server: string, name: string): Promise<string> {
   return [/status: (\w+)/.exec(said)?.[1], ...addresses].join(" ");
 }
 
-test("dig follows the tag, as it does at Consul", { ...needs("dig", "consul"), timeout: 120_000 }, async () => {
+test("dig follows the tag, as it does at Consul", needs("dig", "consul"), async () => {
   const consul = await startConsul(fleet.dir, "iad", "iad-1");
   onTestFinished(async () => consul.stop());
   for (const primary of IPS.slice(0, 2)) {

@@ -21,7 +21,6 @@ import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.js";
 
 const GRACE_MS = 10_000;
 const WITHIN_MS = 90_000;
-const STEP = { timeout: 300_000 };
 /** After a step, each client must get so many answers in a row from the right machines. */
 const IN_A_ROW = 100;
 const LACKING = [...missingPrograms(["envoy"]), ...(hasPythonGrpc() ? [] : ["grpcio for python3"])];
@@ -135,16 +134,16 @@ describe(
       await startCaller("node", fleet.host("fra-1"));
       await startCaller("python", fleet.host("global-1"));
       await untilUsed(inRegion("iad"));
-    }, STEP.timeout);
+    });
 
     afterAll(async () => {
       await requests?.stop();
       await Promise.all(programs.map(async ({ stop }) => stop()));
       for (const { close } of all) close();
       await fleet.stop();
-    }, STEP.timeout);
+    });
 
-    test("lose no request in deploys", STEP, async () => {
+    test("lose no request in deploys", async () => {
       const wrong = await wrongDuring(isServed, async () => {
         for (const worker of fleet.workers) {
           await deploy(worker);
@@ -157,7 +156,7 @@ describe(
       expect(wrong).toEqual([]);
     });
 
-    test("lose no request in drains of a worker and of their region", STEP, async () => {
+    test("lose no request in drains of a worker and of their region", async () => {
       const wrong = await wrongDuring(isServed, async () => {
         await patina("workers", "drain", "iad-2");
         await untilUsed(inRegion("iad").filter(({ worker }) => worker.name === "iad-1"));
@@ -170,7 +169,7 @@ describe(
       expect(wrong).toEqual([]);
     });
 
-    test("stay with their machines while all agents restart", STEP, async () => {
+    test("stay with their machines while all agents restart", async () => {
       const isNear = (answer: string): boolean =>
         all.some(({ ip, worker }) => ip === answer && worker.cluster === "iad");
       const wrong = await wrongDuring(isNear, async () => {
@@ -195,7 +194,7 @@ describe(
       expect(wrong).toEqual([]);
     });
 
-    test("fail over when their region is lost, and return with it", STEP, async () => {
+    test("fail over when their region is lost, and return with it", async () => {
       await wrongDuring(isServed, async () => {
         for (const { close } of inRegion("iad")) close();
         await fleet.killAgents("iad");

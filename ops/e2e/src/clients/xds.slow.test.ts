@@ -35,7 +35,7 @@ beforeAll(async () => {
   token = await fleet.token("global", "read");
   await put("iad-1", "web", ["10.1.0.1:80", `${hostNameOf("machine", "127.9.0.2")}:80`]);
   await put("fra-1", "web", ["10.2.0.1:80"]);
-}, 120_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -101,4 +101,4 @@ test("an absent app has an empty list, and a worker without routers takes no lis
   await untilList(returning, [`0 ${IAD}`, `1 ${FRA}`]);
   await untilList(returning, ["0 fra 10.2.0.7:80"], "far");
   expect(returning.lists("far")).toHaveLength(1);
-}, 60_000);
+});

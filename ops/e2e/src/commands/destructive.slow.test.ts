@@ -29,7 +29,7 @@ beforeAll(async () => {
   await fleet.machines.spread("web", 8, fleet.workers);
   await outputOf(fleet.provision("list"));
   await untilConsistent(fleet, 60_000);
-}, 180_000);
+});
 afterAll(async () => fleet.stop());
 
 const at = (name: string): string => join(fleet.dir, name);
@@ -194,27 +194,23 @@ async function everything(cluster: string): Promise<unknown> {
   return { events, generation, quarantined, lasting, evicted, checkpoints, files };
 }
 
-test.each(CASES)(
-  "$command",
-  { timeout: 180_000 },
-  async ({ command, given, plan, event: [cluster, action], after }) => {
-    const args = [...command.split(" "), ...(await given()), "--reason", command];
-    const before = await everything(cluster);
-    const known = new Set((await eventsOf(fleet, cluster)).map(({ id }) => id));
+test.each(CASES)("$command", async ({ command, given, plan, event: [cluster, action], after }) => {
+  const args = [...command.split(" "), ...(await given()), "--reason", command];
+  const before = await everything(cluster);
+  const known = new Set((await eventsOf(fleet, cluster)).map(({ id }) => id));
 
-    const dry = await fleet.patina(...args, "--dry-run");
-    expect(dry, dry.stderr).toMatchObject({ status: 0, stderr: expect.stringMatching(/Plan:\n {2}/) as unknown });
-    expect(dry.stderr.split("Plan:")[1]).toMatch(plan);
-    expect(await everything(cluster)).toEqual(before);
+  const dry = await fleet.patina(...args, "--dry-run");
+  expect(dry, dry.stderr).toMatchObject({ status: 0, stderr: expect.stringMatching(/Plan:\n {2}/) as unknown });
+  expect(dry.stderr.split("Plan:")[1]).toMatch(plan);
+  expect(await everything(cluster)).toEqual(before);
 
-    const real = await fleet.patina(...args, "--yes");
-    expect(real.status, real.stderr).toBe(0);
-    expect(real.stderr.split("Plan:")[1]).toMatch(plan);
-    await after?.(real.stdout);
-    await until("the cluster answers", async () => succeeds(eventsOf(fleet, cluster)));
-    const all = await eventsOf(fleet, cluster);
-    const by = `patina://${cluster}/client/operate/operator`;
-    expect(all.filter(({ id }) => !known.has(id))).toMatchObject([{ action, by, reason: command, outcome: "done" }]);
-    expect(all.length, "earlier events outlast it").toBe(known.size + 1);
-  },
-);
+  const real = await fleet.patina(...args, "--yes");
+  expect(real.status, real.stderr).toBe(0);
+  expect(real.stderr.split("Plan:")[1]).toMatch(plan);
+  await after?.(real.stdout);
+  await until("the cluster answers", async () => succeeds(eventsOf(fleet, cluster)));
+  const all = await eventsOf(fleet, cluster);
+  const by = `patina://${cluster}/client/operate/operator`;
+  expect(all.filter(({ id }) => !known.has(id))).toMatchObject([{ action, by, reason: command, outcome: "done" }]);
+  expect(all.length, "earlier events outlast it").toBe(known.size + 1);
+});

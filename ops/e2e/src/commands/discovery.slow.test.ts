@@ -12,12 +12,12 @@ const config = mkdtempSync(join(tmpdir(), "patina-contexts-"));
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 2, fra: 2 });
-}, 60_000);
+});
 
 afterAll(async () => {
   rmSync(config, { recursive: true });
   await fleet.stop();
-}, 60_000);
+});
 
 /** Runs outside the checkout, where commands would find the fleet of an earlier `npm start`. */
 const patina = async (args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<CommandResult> =>
@@ -39,7 +39,7 @@ async function agentsAt(name: string): Promise<string[]> {
     .toSorted((a, b) => a.localeCompare(b));
 }
 
-test("a regional and a global agent lead to all members that exist", { timeout: 60_000 }, async () => {
+test("a regional and a global agent lead to all members that exist", async () => {
   const all = ["fra 2 true", "global 2 true", "iad 2 true"];
   for (const name of ["iad-1", "fra-2", "global-1"]) {
     await until(`${name} leads to all`, async () => (await agentsAt(name)).join() === all.join());
@@ -52,26 +52,22 @@ test("a regional and a global agent lead to all members that exist", { timeout: 
   await until("it is back", async () => (await agentsAt("iad-1")).includes("iad 2 true"));
 });
 
-test(
-  "a first command waits for a stalled agent, and a later one turns to the others",
-  { timeout: 60_000 },
-  async () => {
-    const stalled = fleet.host("global-1");
-    const query = async (memory: string): Promise<CommandResult> =>
-      patina(["query", "--region", "iad", "SELECT 1"], {
-        PATINA_ADDR: stalled.api,
-        XDG_CONFIG_HOME: join(config, memory),
-      });
-    expect((await query("knowing")).status).toBe(0);
-    stalled.freeze();
-    const first = query("new");
-    const later = await query("knowing").finally(() => stalled.thaw());
-    expect([await first, later]).toMatchObject([{ status: 0 }, { status: 0 }]);
-    await until("the fleet is whole again", async () => (await fleet.patina("status")).status === 0);
-  },
-);
+test("a first command waits for a stalled agent, and a later one turns to the others", async () => {
+  const stalled = fleet.host("global-1");
+  const query = async (memory: string): Promise<CommandResult> =>
+    patina(["query", "--region", "iad", "SELECT 1"], {
+      PATINA_ADDR: stalled.api,
+      XDG_CONFIG_HOME: join(config, memory),
+    });
+  expect((await query("knowing")).status).toBe(0);
+  stalled.freeze();
+  const first = query("new");
+  const later = await query("knowing").finally(() => stalled.thaw());
+  expect([await first, later]).toMatchObject([{ status: 0 }, { status: 0 }]);
+  await until("the fleet is whole again", async () => (await fleet.patina("status")).status === 0);
+});
 
-test("a context is chosen once, and a missing one has an exit status of its own", { timeout: 60_000 }, async () => {
+test("a context is chosen once, and a missing one has an exit status of its own", async () => {
   const missing = await patina(["members"]);
   expect([missing.status, missing.stderr]).toEqual([5, expect.stringContaining("patina context NAME URL")]);
   expect((await patina(["context", "add", "test", fleet.host("fra-1").api])).status).toBe(0);
@@ -82,7 +78,7 @@ test("a context is chosen once, and a missing one has an exit status of its own"
   expect((await patina(["members"])).status).toBe(5);
 });
 
-test("status shows every cluster, and exits with 7 while an agent is down", { timeout: 60_000 }, async () => {
+test("status shows every cluster, and exits with 7 while an agent is down", async () => {
   const addr = ["--addr", fleet.host("global-1").api];
   await until("all is well", async () => (await patina(["status", ...addr])).status === 0);
   const good = await patina(["status", ...addr]);

@@ -12,12 +12,11 @@ import { eventsOf } from "../testing/events.js";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";
 
 const IAD = ["--region", "iad"];
-const LONG = { timeout: 180_000 };
 
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const patina = async (...args: readonly string[]): Promise<string> => outputOf(fleet.patina(...args));
@@ -25,7 +24,7 @@ const generation = async (): Promise<number> => (await fleet.client("iad-1").cal
 const count = async (): Promise<unknown> =>
   (await fleet.client("iad-1").query("SELECT count(*) FROM machines")).rows[0]?.[0];
 
-test("ordinary writes leave no event; the end of an app and a drain name their token", LONG, async () => {
+test("ordinary writes leave no event; the end of an app and a drain name their token", async () => {
   const token = await fleet.token("iad", "write");
   const scheduler = new PatinaClient(fleet.host("iad-2").api, { sign: async () => `Bearer ${token}` });
   const before = await eventsOf(fleet, "iad");
@@ -49,7 +48,7 @@ test("ordinary writes leave no event; the end of an app and a drain name their t
   );
 });
 
-test("a refused removal is recorded as failed, and a drain that waits is one event", LONG, async () => {
+test("a refused removal is recorded as failed, and a drain that waits is one event", async () => {
   await expect(fleet.client("iad-1").call(API.removeWorker, { path: { name: "iad-2" } })).rejects.toThrow(
     "is still running",
   );
@@ -62,7 +61,7 @@ test("a refused removal is recorded as failed, and a drain that waits is one eve
   );
 });
 
-test("an agent that restores itself says so", LONG, async () => {
+test("an agent that restores itself says so", async () => {
   await fleet.machines.spread("shop", 4, [fleet.host("iad-1")]);
   const { id } = await fleet.client("iad-1").call(API.createCheckpoint);
   await fleet.host("iad-2").loseDisk();
@@ -76,27 +75,23 @@ test("an agent that restores itself says so", LONG, async () => {
   await expect.poll(async () => (await eventsOf(fleet, "iad"))[0]).toMatchObject(recovered);
 });
 
-test(
-  "on a terminal, a rollback counts down, and Ctrl-C then changes nothing",
-  { ...LONG, ...needs("script") },
-  async () => {
-    const command = [process.execPath, PATINA, "region", "rollback", "--to", "latest", ...IAD].join(" ");
-    const env = { ...process.env, ...fleet.env, NO_COLOR: "1" };
-    const terminal = spawn("script", ["-qec", `exec ${command}`, "/dev/null"], { env });
-    let shown = "";
-    terminal.stdout.on("data", (text: Buffer) => {
-      const wasCounting = shown.includes("This starts in");
-      shown += text.toString();
-      if (!wasCounting && shown.includes("This starts in")) terminal.stdin.write("\u0003");
-    });
-    await once(terminal, "close");
-    expect(shown).toMatch(/Plan:[^]*reset iad to [^]*This starts in 10 s[^]*Interrupted. Nothing was changed./);
-    expect(await fleet.client("iad-1").call(API.getPendingRestore)).toEqual({ pending: null });
-    expect(await generation()).toBe(1);
-  },
-);
+test("on a terminal, a rollback counts down, and Ctrl-C then changes nothing", needs("script"), async () => {
+  const command = [process.execPath, PATINA, "region", "rollback", "--to", "latest", ...IAD].join(" ");
+  const env = { ...process.env, ...fleet.env, NO_COLOR: "1" };
+  const terminal = spawn("script", ["-qec", `exec ${command}`, "/dev/null"], { env });
+  let shown = "";
+  terminal.stdout.on("data", (text: Buffer) => {
+    const wasCounting = shown.includes("This starts in");
+    shown += text.toString();
+    if (!wasCounting && shown.includes("This starts in")) terminal.stdin.write("\u0003");
+  });
+  await once(terminal, "close");
+  expect(shown).toMatch(/Plan:[^]*reset iad to [^]*This starts in 10 s[^]*Interrupted. Nothing was changed./);
+  expect(await fleet.client("iad-1").call(API.getPendingRestore)).toEqual({ pending: null });
+  expect(await generation()).toBe(1);
+});
 
-test("a rollback that is repeated after its agents have followed claims no work", LONG, async () => {
+test("a rollback that is repeated after its agents have followed claims no work", async () => {
   const rollback = ["region", "rollback", "--to", "latest", ...IAD];
   await patina(...rollback);
   // This is what a run leaves behind that is interrupted after it has opened the generation.
@@ -113,7 +108,7 @@ test("a rollback that is repeated after its agents have followed claims no work"
   expect((await eventsOf(fleet, "iad")).filter(({ action }) => action === "rollback")).toHaveLength(1);
 });
 
-test("status names a restore that agents have yet to follow, whether they run or not", LONG, async () => {
+test("status names a restore that agents have yet to follow, whether they run or not", async () => {
   await fleet.killAgents("iad");
   const file = join(fleet.dir, "listed.json");
   writeFileSync(file, JSON.stringify(agentsIn(fleet)));

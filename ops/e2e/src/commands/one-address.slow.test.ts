@@ -6,8 +6,6 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { tunnelTo } from "../testing/tunnels.js";
 
-const LONG = { timeout: 180_000 };
-
 let fleet: Fleet;
 let laptop: Host;
 const tunnels = new Map<string, Awaited<ReturnType<typeof tunnelTo>>>();
@@ -19,7 +17,7 @@ beforeAll(async () => {
   for (const name of ["iad-2", "global-1"]) tunnels.set(name, await tunnelTo(fleet.host(name)));
   laptop = fleet.blankHost("fra");
   await fleet.cutOff([laptop]);
-}, 180_000);
+});
 afterAll(async () => {
   for (const { close } of tunnels.values()) close();
   await fleet.stop();
@@ -34,7 +32,7 @@ async function through(name: string, ...args: readonly string[]): Promise<Comman
   });
 }
 
-test("through a worker, the command does what that worker can, and says what it cannot reach", LONG, async () => {
+test("through a worker, the command does what that worker can, and says what it cannot reach", async () => {
   const [query, resolved, drained, status, far] = await Promise.all([
     outputOf(through("iad-2", "query", "--region", "iad", "SELECT count(*) FROM machines")),
     outputOf(through("iad-2", "apps", "resolve", "web")),
@@ -55,7 +53,7 @@ test("through a worker, the command does what that worker can, and says what it 
   ]);
 });
 
-test("through a tunnel, a host that may run is not revoked without --force", LONG, async () => {
+test("through a tunnel, a host that may run is not revoked without --force", async () => {
   await outputOf(fleet.provision("list"));
   const dir = fleet.env["PATINA_FLEET_DIR"] ?? "";
   const refused = await through("iad-2", "workers", "remove", "global-1", "--global", "--revoke", "--dir", dir);
@@ -63,7 +61,7 @@ test("through a tunnel, a host that may run is not revoked without --force", LON
   expect((await fleet.client("iad-2").call(API.listRevocations)).revocations).toEqual([]);
 });
 
-test("through a tunnel, a cluster that runs out of reach is neither restored nor retired", LONG, async () => {
+test("through a tunnel, a cluster that runs out of reach is neither restored nor retired", async () => {
   await outputOf(fleet.provision("list"));
   for (const name of ["global-1", "fra-1"]) await fleet.client(name).call(API.createCheckpoint);
   const files = ["--dir", fleet.env["PATINA_FLEET_DIR"] ?? "", "--out", laptop.dir];
@@ -85,27 +83,23 @@ test("through a tunnel, a cluster that runs out of reach is neither restored nor
   expect(await fleet.client("global-1").call(API.getPendingRestore)).toEqual({ pending: null });
 });
 
-test(
-  "through a router, it queries the regions, and tells an agent that is down from one that it cannot reach",
-  LONG,
-  async () => {
-    const [query, well] = await Promise.all([
-      outputOf(through("global-1", "query", "SELECT count(*) AS n FROM machines")),
-      through("global-1", "status"),
-    ]);
-    expect(query).toMatch(/region +n\nfra +1\niad +2\n/);
-    expect([well.status, well.stdout]).toEqual([
-      0,
-      expect.stringMatching(/fra +1 of 1[^]*iad +2 of 2[^]*global +1 of 1/),
-    ]);
-    await fleet.host("iad-1").stop();
-    await expect
-      .poll(async () => through("global-1", "status"), { timeout: 90_000 })
-      .toMatchObject({ status: 7, stdout: expect.stringContaining("iad iad-1 is stopped") });
-  },
-);
+test("through a router, it queries the regions, and tells an agent that is down from one that it cannot reach", async () => {
+  const [query, well] = await Promise.all([
+    outputOf(through("global-1", "query", "SELECT count(*) AS n FROM machines")),
+    through("global-1", "status"),
+  ]);
+  expect(query).toMatch(/region +n\nfra +1\niad +2\n/);
+  expect([well.status, well.stdout]).toEqual([
+    0,
+    expect.stringMatching(/fra +1 of 1[^]*iad +2 of 2[^]*global +1 of 1/),
+  ]);
+  await fleet.host("iad-1").stop();
+  await expect
+    .poll(async () => through("global-1", "status"), { timeout: 90_000 })
+    .toMatchObject({ status: 7, stdout: expect.stringContaining("iad iad-1 is stopped") });
+});
 
-test("a tunnel gives no credential to a server that the fleet's authorities have not certified", LONG, async () => {
+test("a tunnel gives no credential to a server that the fleet's authorities have not certified", async () => {
   const args = [process.execPath, PATINA, "members", "--addr", tunnels.get("iad-2")?.url ?? ""] as const;
   const other = { PATINA_CA: `${fleet.authority("fra")}/ca.crt`, PATINA_TOKEN: "secret", XDG_CONFIG_HOME: laptop.dir };
   expect(await laptop.run(args, other)).toMatchObject({
@@ -114,7 +108,7 @@ test("a tunnel gives no credential to a server that the fleet's authorities have
   });
 });
 
-test("a rollback through one worker keeps the others as members, so their machines stay listed", LONG, async () => {
+test("a rollback through one worker keeps the others as members, so their machines stay listed", async () => {
   await fleet.host("iad-1").restart();
   const isAlive = async (): Promise<boolean> =>
     (await fleet.client("iad-2").call(API.listMembers)).members.some(({ state }) => state === "alive");

@@ -5,7 +5,7 @@ import { startQuietFleet } from "../testing/fleets.js";
 
 const SOON = { timeout: 60_000, interval: 500 };
 
-test("a dead router keeps its name until a replacement takes it", { timeout: 240_000 }, async () => {
+test("a dead router keeps its name until a replacement takes it", async () => {
   const fleet = await startQuietFleet({ global: 2, iad: 1 });
   onTestFinished(async () => fleet.stop());
   const router = fleet.host("global-1");

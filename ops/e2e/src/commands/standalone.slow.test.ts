@@ -20,7 +20,6 @@ import { Documented } from "../testing/documented.js";
 import { listedPatina, startQuietFleet } from "../testing/fleets.js";
 
 const SOON = { timeout: 60_000, interval: 300 };
-const SLOW = { timeout: 240_000 };
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
 
 let fleet: Fleet;
@@ -33,7 +32,7 @@ beforeAll(async () => {
   await fleet.untilEqual("iad");
   for (const { name, client } of fleet.workers)
     await until(`${name} answers for the fleet`, async () => succeeds(client.call(API.listAppHealth)));
-}, SLOW.timeout);
+});
 afterAll(async () => fleet.stop());
 
 async function jsonOf(running: Promise<CommandResult>): Promise<unknown> {
@@ -52,7 +51,7 @@ function rootWith(...agents: readonly string[]): Environment {
   return { ...fleet.env, ...unnamed, PATINA_DATA_DIR: data };
 }
 
-test("the apps commands, the timeline and verify work through the workers", SLOW, async () => {
+test("the apps commands, the timeline and verify work through the workers", async () => {
   const regions = [{ region: "iad", class: "serving" }];
   expect(await jsonOf(listedPatina(fleet)("apps", "list", "-o", "json", "--limit", "1"))).toMatchObject({
     total: 2,
@@ -70,7 +69,7 @@ test("the apps commands, the timeline and verify work through the workers", SLOW
   expect(await fleet.patina("verify")).toMatchObject({ status: 0, stderr: "" });
 });
 
-test("the fleet's directory is used if nothing else names a fleet", SLOW, async () => {
+test("the fleet's directory is used if nothing else names a fleet", async () => {
   await outputOf(fleet.provision("list"));
   const env = { ...fleet.env, PATINA_ADDR: undefined, PATINA_IDENTITY: undefined };
   expect(await outputOf(runPatina(["status"], env))).toMatch(
@@ -84,7 +83,7 @@ test("a worker answers the page's routes as the contract says", async () => {
   expect(await worker.call(API.listAppHealth, { query: { after: "blog" } })).toMatchObject({ apps: [{ app: "web" }] });
 });
 
-test("drains keep their guards, and status names the app that a drain has stopped", SLOW, async () => {
+test("drains keep their guards, and status names the app that a drain has stopped", async () => {
   expect((await fleet.patina("region", "drain", "--region", "iad")).stderr).toContain("2 apps run nowhere else");
   expect(
     await jsonOf(fleet.patina("workers", "drain", "iad-3", "--wait", "--grace", "0s", "-o", "json")),
@@ -99,12 +98,12 @@ test("drains keep their guards, and status names the app that a drain has stoppe
   expect(metrics.join("")).toMatch(/^patina_conditions\{finding="hurt-apps".* 1$/m);
 });
 
-test("a command that needs routers says how to add them", SLOW, async () => {
+test("a command that needs routers says how to add them", async () => {
   const { status, stderr } = await fleet.patina("switch", "off", "feature", "dns");
   expect([status, stderr]).toEqual([4, expect.stringContaining("patina fleet add NAME --address HOST --global")]);
 });
 
-test("root sees the findings of other hosts through the socket, and cannot change anything", SLOW, async () => {
+test("root sees the findings of other hosts through the socket, and cannot change anything", async () => {
   const root = rootWith("iad-1");
   await expect
     .poll(async () => (await runPatina(["status"], root)).stdout, SOON)
@@ -114,7 +113,7 @@ test("root sees the findings of other hosts through the socket, and cannot chang
   expect(await runPatina(["status"], { ...root, PATINA_CONTEXT: "misspelt" })).toMatchObject({ status: 5 });
 });
 
-test("a worker serves every view of the page", { ...needs("chromium"), ...SLOW }, async () => {
+test("a worker serves every view of the page", needs("chromium"), async () => {
   await fleet.client("iad-1").call(API.createCheckpoint, { timeoutMs: SOON.timeout });
   const ui = startProgram(process.execPath, [PATINA, "ui"], rootWith("iad-1"));
   onTestFinished(async () => ui.stop());
@@ -141,7 +140,7 @@ test("a worker serves every view of the page", { ...needs("chromium"), ...SLOW }
   }
 });
 
-test("without the statement of every worker, nothing is complete and no app is absent", SLOW, async () => {
+test("without the statement of every worker, nothing is complete and no app is absent", async () => {
   await fleet.host("iad-1").restart({ "global.standalone": undefined });
   expect((await fleet.patina("status")).stdout).toContain("other regions may be missing");
   for (const command of [["list"], ["explain", "nosuch"], ["resolve", "nosuch", "--at", "0s"]])
@@ -149,7 +148,7 @@ test("without the statement of every worker, nothing is complete and no app is a
   await expect(fleet.client("iad-1").call(API.getOverview)).rejects.toMatchObject({ code: "switched-off" });
 });
 
-test("an address from before the routers finds them, even while its own worker is down", SLOW, async () => {
+test("an address from before the routers finds them, even while its own worker is down", async () => {
   const [first, withOldFile] = [fleet.host("iad-1"), listedPatina(fleet)];
   await first.stop();
   const router = await fleet.add("global");
@@ -164,7 +163,7 @@ test("an address from before the routers finds them, even while its own worker i
   expect((await withOldFile("apps", "list")).stderr).toContain(`--addr ${router.api}`);
 });
 
-test("root reads through a worker, a router or both, and --self finds the worker", SLOW, async () => {
+test("root reads through a worker, a router or both, and --self finds the worker", async () => {
   expect((await runPatina(["status"], rootWith("iad-2"))).stdout).toMatch(
     /iad +2 of 3[^]*global +\? of 1[^]*other regions may be missing/,
   );

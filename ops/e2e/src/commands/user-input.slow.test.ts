@@ -25,7 +25,7 @@ beforeAll(async () => {
   const things =
     "CREATE TABLE things (id TEXT NOT NULL PRIMARY KEY, name TEXT, ok BOOLEAN, n INTEGER, price REAL, code STRING);";
   applied = await patina("schema", "apply", file("own.sql", sql), file("things.sql", Buffer.from(things, "utf16le")));
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 test("a schema warns of misleading types, and a mistake has its file, line and column", async () => {
@@ -105,16 +105,12 @@ test("a region with thousands of apps lists every one, in order", async () => {
   expect(await agent.request("/v1/apps", { timeoutMs: 50_000 })).toEqual({ region: "iad", generation: 1, apps });
 });
 
-test(
-  "a file that is not a trace is refused with the missing columns, before any write",
-  { timeout: 60_000 },
-  async () => {
-    const dir = mkdtempSync(join(tmpdir(), "patina-trace-"));
-    const port = String(await freePorts(40));
-    const wrong = join(CHECKOUT, "package.json");
-    const { status, stderr } = await runPatina(["dev", "--once", "--dir", dir, "--base-port", port, "--trace", wrong]);
-    rmSync(dir, { recursive: true });
-    expect(stderr).toContain("is not a trace: it has no column instance_sn");
-    expect(status).toBe(2);
-  },
-);
+test("a file that is not a trace is refused with the missing columns, before any write", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-trace-"));
+  const port = String(await freePorts(40));
+  const wrong = join(CHECKOUT, "package.json");
+  const { status, stderr } = await runPatina(["dev", "--once", "--dir", dir, "--base-port", port, "--trace", wrong]);
+  rmSync(dir, { recursive: true });
+  expect(stderr).toContain("is not a trace: it has no column instance_sn");
+  expect(status).toBe(2);
+});

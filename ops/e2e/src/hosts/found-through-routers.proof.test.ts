@@ -13,7 +13,7 @@ beforeAll(async () => {
   await put(fleet.host("iad-2"), ["a"]);
   await untilConsistent(fleet);
   await untilRouterKnows("iad-2");
-}, 120_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -48,7 +48,7 @@ test("after a lost disk, and cut off from its peer, it is not ready and withdraw
   await fleet.heal();
   await first.ready();
   await expectRows(fleet, ["a"]);
-}, 200_000);
+});
 
 test("it finds its region again when neither side knows the other's address", async () => {
   const first = fleet.host("iad-1");
@@ -63,4 +63,4 @@ test("it finds its region again when neither side knows the other's address", as
   await put(first, ["b"]);
   await expectRows(fleet, ["a", "b"]);
   expect(await first.members()).toContainEqual(expect.objectContaining({ address: next.gossip, state: "alive" }));
-}, 200_000);
+});

@@ -37,7 +37,7 @@ async function expectHealed(app: string): Promise<void> {
 
 const copies = (): string[] => readdirSync("/dev/shm").filter((name) => name.startsWith("patina-copy-"));
 
-describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeout: 240_000 }, () => {
+describe("a disk that takes no writes", needsRealNetwork("prlimit"), () => {
   beforeAll(async () => {
     fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { network: "real" });
     router = fleet.host("global-1");
@@ -52,7 +52,7 @@ describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeou
       await observer.stop();
       await fleet.stop();
     };
-  }, 240_000);
+  });
 
   test("a running worker answers from a full disk, and catches up in the same process", async () => {
     sick.fillDisk();

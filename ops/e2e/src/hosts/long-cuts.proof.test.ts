@@ -33,7 +33,7 @@ test("a newcomer that has founded a region of its own, and forgotten deletions t
   await untilForgotten([lone]);
   await lone.restart({ "gossip.seeds": [member.gossip] });
   await expectRows(fleet, [...rows, "kept"]);
-}, 200_000);
+});
 
 test("a worker and a global agent are cut off for a day, and evicted: the writes and deletions of both sides count", async () => {
   const fleet = await start({ global: 3, iad: 3 });
@@ -85,7 +85,7 @@ test("a worker and a global agent are cut off for a day, and evicted: the writes
   for (const host of routers)
     expect([await index(host), host.failures]).toEqual([expect.not.stringContaining("withdrawn"), []]);
   for (const host of fleet.hosts()) expect(await host.metric("patina_divergence_total")).toBe(0);
-}, 300_000);
+});
 
 test("both sides of a cut evict each other and forget deletions, and become one region again", async () => {
   const fleet = await start({ iad: 3 });
@@ -108,7 +108,7 @@ test("both sides of a cut evict each other and forget deletions, and become one 
     [a, c].flatMap(({ name }) => [`${name}-1`, ...idsOf(`later-${name}`, 30)]),
   );
   await untilEnlisted(fleet.hosts());
-}, 300_000);
+});
 
 test("routers without a common seed meet again after gossip has forgotten their deaths, and revocations cross the cut", async () => {
   const fleet = await start({ global: 3, iad: 0 });
@@ -128,4 +128,4 @@ test("routers without a common seed meet again after gossip has forgotten their 
   for (const host of [a, b]) await host.restart();
   await fleet.heal();
   await until("they meet again", async () => (await others(a).catch(() => [])).join() === "alive", WITHIN_MS);
-}, 300_000);
+});

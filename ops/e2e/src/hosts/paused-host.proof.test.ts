@@ -22,4 +22,4 @@ test("`status` reports a paused host that refuses the operator, and the host tak
   await fleet.heal();
   await expect.poll(async () => JSON.stringify(await paused.readiness()), SOON).toMatch(/clock is 1[12]\d\d s behind/);
   expect((await fleet.patina("status")).stdout).not.toContain("refuses this command");
-}, 240_000);
+});

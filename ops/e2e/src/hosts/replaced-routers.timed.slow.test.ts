@@ -6,7 +6,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 2 }, machines: 0 });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 async function routersOf({ client }: Host): Promise<string[]> {
@@ -72,4 +72,4 @@ test("a region that was down while its last router was replaced is told the new 
     60_000,
   );
   await expectResolved("fourth", fleet.host("iad-2"));
-}, 180_000);
+});

@@ -29,47 +29,43 @@ const FRAMES = `import { once } from "node:events";
     process.exit(0);
   }`;
 
-test(
-  "agents, their threads, commands and the client reach it",
-  { ...needsRealNetwork(), timeout: 240_000 },
-  async () => {
-    const fleet = await Fleet.start({ network: "real", hosts: { global: 1, iad: 2 }, machines: 0 });
-    onTestFinished(async () => fleet.stop());
-    const [router, far] = [fleet.host("global-1"), fleet.host("iad-2")];
-    await fleet.host("iad-1").stop();
-    await router.stop();
-    await far.client.transact([
-      "INSERT INTO machines (id, app, state, address) VALUES ('m', 'far', 'started', '10.0.0.1:80')",
-    ]);
-    appendFileSync(join(router.dir, "hosts"), `${far.ip} ${far.address}\n${UNROUTED} ${far.address}\n`);
-    await fleet.delay([router], ROUND_TRIP_MS);
-    await router.start();
+test("agents, their threads, commands and the client reach it", needsRealNetwork(), async () => {
+  const fleet = await Fleet.start({ network: "real", hosts: { global: 1, iad: 2 }, machines: 0 });
+  onTestFinished(async () => fleet.stop());
+  const [router, far] = [fleet.host("global-1"), fleet.host("iad-2")];
+  await fleet.host("iad-1").stop();
+  await router.stop();
+  await far.client.transact([
+    "INSERT INTO machines (id, app, state, address) VALUES ('m', 'far', 'started', '10.0.0.1:80')",
+  ]);
+  appendFileSync(join(router.dir, "hosts"), `${far.ip} ${far.address}\n${UNROUTED} ${far.address}\n`);
+  await fleet.delay([router], ROUND_TRIP_MS);
+  await router.start();
 
-    let told = "";
-    const ask = async (host: Host, path: string): Promise<string> => (told = await (await host.fetch(path)).text());
-    const isListed = async (): Promise<boolean> =>
-      (await ask(router, "/v1/apps/far/endpoints")).includes('"complete":true,"endpoints":[{');
-    await until(() => `the router lists the app: ${told}`, isListed, WITHIN_MS);
+  let told = "";
+  const ask = async (host: Host, path: string): Promise<string> => (told = await (await host.fetch(path)).text());
+  const isListed = async (): Promise<boolean> =>
+    (await ask(router, "/v1/apps/far/endpoints")).includes('"complete":true,"endpoints":[{');
+  await until(() => `the router lists the app: ${told}`, isListed, WITHIN_MS);
 
-    const [token, ca] = [await fleet.token("iad", "read"), join(fleet.authority("iad"), "ca.crt")];
-    const node = async (...args: string[]): Promise<CommandResult> =>
-      router.run([process.execPath, ...args], { PATINA_TOKEN: token, PATINA_CA: ca, PATINA_IDENTITY: undefined });
-    const askBoth = async (): Promise<string[]> => {
-      const results = [
-        await node(PATINA, "query", "--addr", far.api, "--region", "iad", "-o", "json", "SELECT 7 AS n"),
-        await node("--input-type=module", "-e", CLIENT, far.api, token, ca),
-      ];
-      return results.map(({ stdout, stderr }) => stdout + stderr);
-    };
-    for (const text of await askBoth()) expect(text).toMatch(/^[{[][^]*\b7\s*[}\]]/);
-    appendFileSync(join(fleet.dir, "frames.mjs"), FRAMES);
-    expect(await node(join(fleet.dir, "frames.mjs"), far.address)).toMatchObject({ status: 0, stderr: "" });
+  const [token, ca] = [await fleet.token("iad", "read"), join(fleet.authority("iad"), "ca.crt")];
+  const node = async (...args: string[]): Promise<CommandResult> =>
+    router.run([process.execPath, ...args], { PATINA_TOKEN: token, PATINA_CA: ca, PATINA_IDENTITY: undefined });
+  const askBoth = async (): Promise<string[]> => {
+    const results = [
+      await node(PATINA, "query", "--addr", far.api, "--region", "iad", "-o", "json", "SELECT 7 AS n"),
+      await node("--input-type=module", "-e", CLIENT, far.api, token, ca),
+    ];
+    return results.map(({ stdout, stderr }) => stdout + stderr);
+  };
+  for (const text of await askBoth()) expect(text).toMatch(/^[{[][^]*\b7\s*[}\]]/);
+  appendFileSync(join(fleet.dir, "frames.mjs"), FRAMES);
+  expect(await node(join(fleet.dir, "frames.mjs"), far.address)).toMatchObject({ status: 0, stderr: "" });
 
-    await far.kill();
-    const reason = new RegExp(`does not answer: connect ECONNREFUSED ${far.ip}:8080, connect E\\w+ ${UNROUTED}`);
-    for (const text of await askBoth()) expect(text).toMatch(reason);
-    const isExplained = async (): Promise<boolean> =>
-      reason.test(await ask(router, "/v1/apps/far/placement?require=live"));
-    await until(() => `the router says why: ${told}`, isExplained, WITHIN_MS);
-  },
-);
+  await far.kill();
+  const reason = new RegExp(`does not answer: connect ECONNREFUSED ${far.ip}:8080, connect E\\w+ ${UNROUTED}`);
+  for (const text of await askBoth()) expect(text).toMatch(reason);
+  const isExplained = async (): Promise<boolean> =>
+    reason.test(await ask(router, "/v1/apps/far/placement?require=live"));
+  await until(() => `the router says why: ${told}`, isExplained, WITHIN_MS);
+});

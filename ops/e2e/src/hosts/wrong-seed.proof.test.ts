@@ -21,4 +21,4 @@ test("a host with a wrong seed stays unready and takes no checkpoint, and joins 
   await host.restart({ "gossip.seeds": [member.gossip] });
   await fleet.untilEqual("iad");
   expect((await member.client.query("SELECT id FROM machines")).rows).toHaveLength(5);
-}, 150_000);
+});

@@ -4,14 +4,13 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
 import { addressesAt } from "../testing/lookups.js";
 
-const SLOW = { timeout: 180_000 };
 const SOON = { timeout: 60_000, interval: 250 };
 
 let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await Fleet.start(THREE_HOSTS);
-}, SLOW.timeout);
+});
 afterAll(async () => fleet.stop());
 
 function commandsIn(...sections: readonly string[]): string {
@@ -36,7 +35,7 @@ test("the flags are the guide's, apart from those for the bucket", () => {
   ]);
 });
 
-test("three hosts resolve a service until its file is removed", SLOW, async () => {
+test("three hosts resolve a service until its file is removed", async () => {
   const host = fleet.host("iad-2");
   host.registrar.add("brief");
   for (const { name } of fleet.workers) await expectAnswer(name, "brief", host);
@@ -44,7 +43,7 @@ test("three hosts resolve a service until its file is removed", SLOW, async () =
   await expectAnswer("iad-1", "brief", "ENOTFOUND");
 });
 
-test("the grown fleet has the guide's agents, and resolves a service from the other region", SLOW, async () => {
+test("the grown fleet has the guide's agents, and resolves a service from the other region", async () => {
   await TWO_REGIONS.grow(fleet);
   const added = commandsIn(ONE_REGION, ROUTERS, SECOND_REGION).matchAll(/fleet add (\S+) .*--address (\S+)\.internal/g);
   expect(fleet.hosts().map(({ name, address }) => [name, address])).toEqual(
@@ -54,7 +53,7 @@ test("the grown fleet has the guide's agents, and resolves a service from the ot
   await expectAnswer("fra-1", "hello", fleet.host("iad-2"));
 });
 
-test("a shared host loses power, and returns with its router and its registrar", SLOW, async () => {
+test("a shared host loses power, and returns with its router and its registrar", async () => {
   const [worker, router, far] = [fleet.host("iad-2"), fleet.host("router-2"), fleet.host("fra-1")];
   far.registrar.add("hello");
   await fleet.powerOff(worker);

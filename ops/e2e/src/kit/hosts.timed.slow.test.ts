@@ -9,7 +9,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 2 }, machines: 4 });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const nodeOf = async (host: Host): Promise<string> => (await host.digest()).node;

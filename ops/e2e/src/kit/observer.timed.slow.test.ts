@@ -8,7 +8,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await Fleet.start({ settings: () => ({ "dns.ttl_seconds": 1 }) });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const at = (hosts: string[], interfaces: string[]): string[] =>

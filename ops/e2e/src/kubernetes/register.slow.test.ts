@@ -118,7 +118,7 @@ async function rows(cluster = ""): Promise<string> {
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { daysAgo: 1 });
   url = await startApiServer(fleet.dir);
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const server of servers) server.close().closeAllConnections();
@@ -183,7 +183,7 @@ test("no pod leaves a list in ten minutes without its API server or its registra
   expect((await register("long", "--leave").ended).status).toBe(0);
   await fleet.client("iad-1").transact(["DELETE FROM machines WHERE worker = 'iad-1'"]);
   watches.clear();
-}, 240_000);
+});
 
 test("a registrar works without the right for Services, and follows their annotation with it", async () => {
   const tags = async (): Promise<string> =>
@@ -205,7 +205,7 @@ test("a registrar works without the right for Services, and follows their annota
   await second.stop();
   expect((await register("light", "--leave").ended).status).toBe(0);
   watches.clear();
-}, 90_000);
+});
 
 test("a partial list deletes nothing, and a cluster touches only its own rows", async () => {
   pages = ["a", "b"];
@@ -231,7 +231,7 @@ test("a partial list deletes nothing, and a cluster touches only its own rows", 
   expect((await again.ended).status).toBe(0);
   await outputOf(fleet.patina("register", "--kubernetes", "east", "--leave", "--agent", fleet.host("iad-1").api));
   expect(await rows()).toBe("east-2/a east-2/b");
-}, 60_000);
+});
 
 test("a name that could reach into another cluster's rows is refused", async () => {
   const { status, stderr } = await register("east/shop").ended;
@@ -260,7 +260,7 @@ test("a registrar starts although its first agent is silent, and a pod's row doe
   await fleet.client("iad-1").transact([["UPDATE machines SET worker = 'iad-1' WHERE id = ?", [id]]]);
   for (const watch of watches) watch.write('{"type":"ERROR","object":{"code":410,"message":"too old"}}\n');
   await expect.poll(registrar.output, SOON).toContain(`${id} belongs to the worker iad-1`);
-}, 90_000);
+});
 
 test("a registrar touches only its namespace, and the rows of other namespaces stop passing", async () => {
   pages = ["a", "bank/b"];
@@ -296,7 +296,7 @@ test("a registrar touches only its namespace, and the rows of other namespaces s
   await expect.poll(async () => passing("north"), SOON).toBe("");
   register("north");
   await expect.poll(async () => passing("north"), SOON).toBe("b c");
-}, 180_000);
+});
 
 test("another cluster with the same name is refused, until the old rows have left", async () => {
   pages = ["a"];
@@ -326,7 +326,7 @@ test("another cluster with the same name is refused, until the old rows have lef
   appendFileSync(join(fleet.dir, "ca.crt"), readFileSync(join(account, "ca.crt")));
   register("south");
   await expect.poll(async () => rows("south"), SOON).toBe("south/c");
-}, 90_000);
+});
 
 test("--leave says that a name has no rows", async () => {
   const { status, stderr } = await register("nowhere", "--leave").ended;

@@ -15,7 +15,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 2, fra: 2 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -106,7 +106,7 @@ class Reader {
   }
 }
 
-describe("a watch of an app", { timeout: 60_000 }, () => {
+describe("a watch of an app", () => {
   test("starts with a snapshot and follows machines and regions as they appear and disappear", async () => {
     await client("iad", 0).transact([insert("a1", "seen")]);
     const reader = new Reader("seen");
@@ -214,7 +214,7 @@ async function queryAt(query: string, sql: unknown): Promise<QueryEvent[]> {
 const rowsOf = (events: readonly QueryEvent[]): string[] =>
   events.flatMap(({ row }) => (row === undefined ? [] : [row[1].join(" ")])).sort();
 
-describe("a query across regions", { timeout: 60_000 }, () => {
+describe("a query across regions", () => {
   const sql = "SELECT id FROM machines WHERE app = 'asked'";
 
   test("returns the rows with their region, and names the regions that answered", async () => {
@@ -259,7 +259,7 @@ describe("a query across regions", { timeout: 60_000 }, () => {
   });
 });
 
-describe("the DNS", { timeout: 60_000, ...needs("dig") }, () => {
+describe("the DNS", needs("dig"), () => {
   const domain = "patina.internal";
 
   /** Omits the authority section, which only says how long an empty answer is valid. */

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { httpOf, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
-test("both routes give the same answer, after every kind of change", { timeout: 120_000 }, async () => {
+test("both routes give the same answer, after every kind of change", async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1 });
   onTestFinished(async () => fleet.stop());
   const token = await fleet.token("global", "read");

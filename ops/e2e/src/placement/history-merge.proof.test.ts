@@ -30,4 +30,4 @@ test("after a merge, history has each machine's present state", async () => {
   // A merge that is interrupted after its removals does not log their number, so this looks for its start.
   await expect.poll(() => away.log(), { timeout: WITHIN_MS }).toMatch(/"reason":"outdated".*snapshot: begun/);
   await expectHistory(away, ["kept", "new"]);
-}, 240_000);
+});

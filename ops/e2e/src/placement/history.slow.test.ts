@@ -12,7 +12,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2, fra: 2 });
-}, 90_000);
+});
 afterAll(async () => fleet.stop());
 
 const historyAt = async (agent: string): Promise<History> => fleet.client(agent).history("shop", {});
@@ -144,7 +144,7 @@ test("a restart without changes reads no machine, and any other start finds each
   await host.kill();
   await host.start();
   await expectPresent(host, 1190);
-}, 120_000);
+});
 
 test("after a restore, history has the restored machines", async () => {
   const host = fleet.host("fra-1");
@@ -155,4 +155,4 @@ test("after a restore, history has the restored machines", async () => {
   await outputOf(fleet.patina("region", "restore", "fra", "--from", "latest", "--replace"));
   await fleet.untilEqual("fra");
   for (const each of fleet.hosts("fra")) await expectPresent(each, 1190);
-}, 120_000);
+});

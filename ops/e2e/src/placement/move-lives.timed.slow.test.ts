@@ -18,7 +18,7 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1, syd: 1 });
   await start("anchor", "iad");
   observer = await Observer.start(fleet, { apps: ["web", "db"] });
-}, 120_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -67,7 +67,7 @@ async function releasedMove(machine: Machine, to: string): Promise<Machine> {
 describe.each([
   ["this release", "a", move],
   ["release b5eda3d", "b", releasedMove],
-])("after a move by %s", { timeout: 120_000 }, (_, prefix, firstMove) => {
+])("after a move by %s", (_, prefix, firstMove) => {
   const moved = async (id: string, app = "web") => firstMove(await start(`${prefix}-${id}`, "iad", app), "fra");
 
   test("a deleted machine is no endpoint, whether or not its app has others", async () => {
@@ -108,7 +108,7 @@ describe.each([
   });
 });
 
-describe("moves", { timeout: 180_000 }, () => {
+describe("moves", () => {
   test("a registered row does not move, and a released command deletes no row without a successor", async () => {
     const { id } = await start("iad-1/file/web", "iad");
     expect(await fleet.patina("move", id, "--to", "fra-1")).toMatchObject({

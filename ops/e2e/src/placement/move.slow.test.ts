@@ -13,7 +13,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2, lhr: 1 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -42,7 +42,7 @@ async function start(id: string, app: string, worker: string): Promise<void> {
 const rowsIn = async (agent: string, id: string): Promise<unknown[][]> =>
   (await fleet.client(agent).query(`SELECT worker, address FROM machines WHERE id = '${id}'`)).rows;
 
-test("a machine moves to a worker of its region, of another one, and back", { timeout: 60_000 }, async () => {
+test("a machine moves to a worker of its region, of another one, and back", async () => {
   await start("m-1", "web", "iad-1");
   for (const [to, address] of [
     ["iad-2", "10.0.0.2:80"],
@@ -145,7 +145,7 @@ test("a token that is missing or only reads stops the move before its first step
     expect(stderr).toMatch(/region lhr: this request needs the \w+ permission[^]*PATINA_TOKEN_LHR/);
   }
   await expectNoneOpen();
-}, 30_000);
+});
 
 test("a move to a worker or region without traffic warns", async () => {
   await start("m-6", "warned", "iad-1");
@@ -184,7 +184,7 @@ async function settleThrough(apis: readonly string[]) {
   return settleMoves({ fleet: { ...agents, regions: { ...agents.regions, iad } }, mayWrite: true });
 }
 
-test("settling reads no finished moves one by one, and survives an agent that fails", { timeout: 30_000 }, async () => {
+test("settling reads no finished moves one by one, and survives an agent that fails", async () => {
   const counting = await startRelay(() => false);
   expect(await settleThrough([counting.api])).toEqual({ settled: [], open: [], unread: [] });
   expect(counting.paths.filter((path) => path.startsWith("/v1/moves"))).toHaveLength(1);

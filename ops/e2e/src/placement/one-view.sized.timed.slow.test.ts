@@ -19,60 +19,52 @@ beforeAll(async () => {
     machines: 4,
     settings: () => ({ "dns.ttl_seconds": 0 }),
   });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
-test(
-  "after any starts and stops of machines, every interface lists exactly those that run",
-  { timeout: 300_000 },
-  async () => {
-    const step = fc.record({
-      app: fc.constantFrom(...APPS),
-      worker: fc.nat(3),
-      change: fc.integer({ min: -6, max: 6 }),
-    });
-    const observer = await Observer.start(fleet, { apps: APPS, everyMs: 200 });
-    const property = fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 6 }), async (steps) => {
-      for (const { app, worker, change } of steps) {
-        if (change > 0) await fleet.machines.spread(app, change, [must(fleet.workers[worker], "a worker")]);
-        else await fleet.machines.stop(fleet.machines.running(app).slice(change || -Infinity));
-      }
-      await observer.untilRight();
-    });
-    await fc.assert(property, { numRuns: sized(5, 30), endOnFailure: true });
-    await observer.stop();
-  },
-);
-
-test(
-  "an agent that is cut off from its region says so, and routers turn to the others",
-  { timeout: 180_000 },
-  async () => {
-    const [router, agents] = [fleet.host("global-1"), fleet.hosts("iad")];
-    const cut = must(agents[0], "an agent");
-    await until("it is sure of its region", async () => (await listedAt(cut, "nobody")).result === "absent");
-    await untilOthersDeparted(agents); // All three count, also after a false suspicion.
-    await fleet.cutOff([cut], agents.slice(1));
-    try {
-      const [machine] = await fleet.machines.spread("during-the-cut", 1, agents.slice(1));
-      await until("the router has it", async () => String(await idsAt(router, "during-the-cut")) === machine?.id);
-      await until(
-        "it has noticed the cut",
-        async () => (await listedAt(cut, "during-the-cut")).result === "unknown",
-        NOTICED_WITHIN_MS,
-      );
-      expect((await listedAt(cut, "nobody")).result).toBe("unknown");
-    } finally {
-      await fleet.heal();
+test("after any starts and stops of machines, every interface lists exactly those that run", async () => {
+  const step = fc.record({
+    app: fc.constantFrom(...APPS),
+    worker: fc.nat(3),
+    change: fc.integer({ min: -6, max: 6 }),
+  });
+  const observer = await Observer.start(fleet, { apps: APPS, everyMs: 200 });
+  const property = fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 6 }), async (steps) => {
+    for (const { app, worker, change } of steps) {
+      if (change > 0) await fleet.machines.spread(app, change, [must(fleet.workers[worker], "a worker")]);
+      else await fleet.machines.stop(fleet.machines.running(app).slice(change || -Infinity));
     }
-    await until("it has caught up", async () => {
-      const { complete, endpoints } = await listedAt(cut, "during-the-cut");
-      return complete && endpoints?.length === 1;
-    });
-  },
-);
+    await observer.untilRight();
+  });
+  await fc.assert(property, { numRuns: sized(5, 30), endOnFailure: true });
+  await observer.stop();
+});
 
-test("a frozen agent holds up no interface, and no query across regions", { timeout: 120_000 }, async () => {
+test("an agent that is cut off from its region says so, and routers turn to the others", async () => {
+  const [router, agents] = [fleet.host("global-1"), fleet.hosts("iad")];
+  const cut = must(agents[0], "an agent");
+  await until("it is sure of its region", async () => (await listedAt(cut, "nobody")).result === "absent");
+  await untilOthersDeparted(agents); // All three count, also after a false suspicion.
+  await fleet.cutOff([cut], agents.slice(1));
+  try {
+    const [machine] = await fleet.machines.spread("during-the-cut", 1, agents.slice(1));
+    await until("the router has it", async () => String(await idsAt(router, "during-the-cut")) === machine?.id);
+    await until(
+      "it has noticed the cut",
+      async () => (await listedAt(cut, "during-the-cut")).result === "unknown",
+      NOTICED_WITHIN_MS,
+    );
+    expect((await listedAt(cut, "nobody")).result).toBe("unknown");
+  } finally {
+    await fleet.heal();
+  }
+  await until("it has caught up", async () => {
+    const { complete, endpoints } = await listedAt(cut, "during-the-cut");
+    return complete && endpoints?.length === 1;
+  });
+});
+
+test("a frozen agent holds up no interface, and no query across regions", async () => {
   // This row is no endpoint, and keeps the app in the index. A frozen agent may be the region's publisher, and a new entry would wait
   // until it is declared dead.
   const kept = "INSERT INTO machines (id, app, state) VALUES ('kept', ?, 'started')";

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 2 }, machines: 4 });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 interface Placement {
@@ -30,7 +30,7 @@ async function untilPassing(count: number): Promise<void> {
     .toBe(true);
 }
 
-test("the prepared answer follows starts, stops and drains at another worker", { timeout: 120_000 }, async () => {
+test("the prepared answer follows starts, stops and drains at another worker", async () => {
   await untilPassing(4);
   const added = await fleet.machines.spread(DEFAULT_APP, 2, [must(fleet.workers[1], "a worker")]);
   await untilPassing(6);

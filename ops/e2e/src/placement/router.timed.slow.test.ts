@@ -17,12 +17,12 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 3, fra: 3 });
   patina = listedPatina(fleet);
   rogue = await startRogue(fleet);
-}, 90_000);
+});
 
 afterAll(async () => {
   await rogue.stop();
   await fleet.stop();
-}, 60_000);
+});
 
 const placed = (cluster: string, i: number): Host => fleet.host(`${cluster}-${i + 1}`);
 const client = (cluster: string, i: number): PatinaClient => placed(cluster, i).client;
@@ -74,7 +74,7 @@ async function badRows(of = router()): Promise<readonly BadRow[]> {
   return (await of.request<{ rows: BadRow[] }>("/v1/map/quarantine")).rows;
 }
 
-describe("a request to a router", { timeout: 60_000 }, () => {
+describe("a request to a router", () => {
   test("returns the caller's own write if it waits for that write, however old the index is", async () => {
     for (let i = 0; i < 20; i++) {
       const { actor_id: origin, version } = await client("fra", i % 3).transact([insert(`own-${i}`, `own-${i}`)]);
@@ -124,7 +124,7 @@ describe("a request to a router", { timeout: 60_000 }, () => {
   });
 });
 
-describe("a region's border", { timeout: 60_000 }, () => {
+describe("a region's border", () => {
   const publication = (region: string, stampMs: number, generation = 1) => ({
     region,
     generation,
@@ -202,7 +202,7 @@ test.each(["iad", "global"])("an agent of %s describes its routes in a valid Ope
   expect(document.paths["/v1/transactions"]?.["post"]).toBeDefined();
 });
 
-describe("an invalid row", { timeout: 60_000 }, () => {
+describe("an invalid row", () => {
   /** Writes the row again and again, as a faulty release would, since the region keeps repairing it. */
   async function whilePoisoned(work: () => Promise<void>): Promise<void> {
     const again = new AbortController();
@@ -325,7 +325,7 @@ describe("an invalid row", { timeout: 60_000 }, () => {
   });
 });
 
-describe("a router", { timeout: 60_000 }, () => {
+describe("a router", () => {
   test("shows the knowledge of every tier about an app on one screen", async () => {
     await client("iad", 1).transact([insert("e1", "explained"), insert("e2", "explained")]);
     await indexed("explained", "iad");

@@ -9,7 +9,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -19,7 +19,7 @@ interface Region {
   readonly instances: readonly { readonly id: string }[];
 }
 
-test("the machines stay in placements, watches and the DNS", { timeout: 60_000 }, async () => {
+test("the machines stay in placements, watches and the DNS", async () => {
   const client = fleet.client("global-1");
   const placement = async () =>
     client.request<{ result: string; regions: readonly Region[] }>("/v1/apps/kept/placement", { accept: [404, 503] });

@@ -71,10 +71,10 @@ async function play(begin: () => Promise<() => Promise<void>>): Promise<void> {
   expect(wrong).toEqual([]);
 }
 
-describe("two routers and two regions", { ...needsRealNetwork(), timeout: 300_000 }, () => {
+describe("two routers and two regions", needsRealNetwork(), () => {
   beforeAll(async () => {
     fleet = await Fleet.start({ network: "real", hosts: { global: 2, iad: 1, fra: 1 }, machines: 0 });
-  }, 300_000);
+  });
   afterAll(async () => fleet.stop());
 
   test("the routers lose all packets between them", async () => {

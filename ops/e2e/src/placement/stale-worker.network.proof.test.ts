@@ -86,13 +86,13 @@ async function deploy(port: number): Promise<Service[]> {
   return services;
 }
 
-describe("one of three workers", { ...needsRealNetwork("haproxy"), timeout: 300_000 }, () => {
+describe("one of three workers", needsRealNetwork("haproxy"), () => {
   beforeAll(async () => {
     const settings = ({ xds }: Host) => ({ xds: { address: xds, anonymous: "read" } });
     fleet = await Fleet.start({ network: "real", hosts: { global: 1, iad: 3 }, machines: 0, settings });
     [own, others] = [fleet.host("iad-1"), fleet.hosts("iad").slice(1)];
     token = await fleet.token("iad", "read");
-  }, 300_000);
+  });
   afterAll(async () => fleet.stop());
 
   test("has a full disk during a deploy, and from 15 s later no request through its proxy fails", async () => {

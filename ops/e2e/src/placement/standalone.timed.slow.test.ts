@@ -9,7 +9,7 @@ import { addressesAt, listedAt } from "../testing/lookups.js";
 const STANDALONE: Settings = { "global.apis": undefined, "global.standalone": true };
 const ROUTES = ["endpoints", "placement", "placement?everywhere=true"];
 
-describe("a standalone region", { timeout: 120_000 }, () => {
+describe("a standalone region", () => {
   let fleet: Fleet;
   beforeAll(async () => {
     const settings = ({ cluster }: Host): Settings => (cluster === "iad" ? STANDALONE : {});

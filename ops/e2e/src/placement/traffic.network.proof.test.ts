@@ -6,7 +6,7 @@ const INTERFACES = ["endpoints", "placement", "everywhere", "watch", "dns-neares
 /** A router grades a region by its heartbeat only after 15 seconds. */
 const STALE_AFTER_MS = 20_000;
 
-describe("a router beside iad, and fra and syd far away", { ...needsRealNetwork(), timeout: 240_000 }, () => {
+describe("a router beside iad, and fra and syd far away", needsRealNetwork(), () => {
   let fleet: Fleet;
   let router: Host;
   beforeAll(async () => {
@@ -22,7 +22,7 @@ describe("a router beside iad, and fra and syd far away", { ...needsRealNetwork(
     await fleet.machines.start([...iad, canary]);
     await fleet.machines.spread("web", 2, fleet.hosts("fra"));
     await fleet.machines.spread("plain", 4, [fleet.host("iad-1"), fleet.host("fra-1")]);
-  }, 120_000);
+  });
   afterAll(async () => fleet.stop());
 
   async function observe(at: (host: Host) => boolean): Promise<Observer> {

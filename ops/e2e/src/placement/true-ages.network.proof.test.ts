@@ -11,7 +11,7 @@ const MTU = { aboveBytes: 1420 };
 /** So many rows do not fit into one packet. */
 const LARGE_WRITE = 60;
 
-describe("a region of four workers, a far worker and a router", { ...needsRealNetwork(), timeout: 300_000 }, () => {
+describe("a region of four workers, a far worker and a router", needsRealNetwork(), () => {
   let fleet: Fleet;
   let round = 0;
   beforeAll(async () => {

@@ -11,7 +11,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 3, fra: 2 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -28,7 +28,7 @@ async function has(on: PatinaClient, id: string): Promise<boolean> {
   return rows.length === 1;
 }
 
-describe("a region's agents", { timeout: 60_000 }, () => {
+describe("a region's agents", () => {
   test("replicate a write to each other, but not to another region", async () => {
     await client("iad", 0).transact([insert("w1", "web")]);
     await until(
@@ -86,7 +86,7 @@ async function resolve(app: string, query = "", of?: PatinaClient) {
     .parse(await asked.request(`/v1/apps/${app}/placement${query}`, { accept: [404, 503] }));
 }
 
-describe("the placement of an app", { timeout: 60_000 }, () => {
+describe("the placement of an app", () => {
   test("names exactly the regions that have the app, and is `absent` if none has it", async () => {
     await client("iad", 1).transact([insert("p1", "pair")]);
     await client("fra", 1).transact([insert("p2", "pair"), insert("p3", "pair")]);

@@ -40,7 +40,7 @@ async function untilSays(ask: () => Promise<string>, wanted: string | RegExp): P
 
 const status = async (): Promise<string> => (await fleet.patina("status")).stdout.replaceAll(/\s+/g, " ");
 
-describe("one of three workers", { ...needsRealNetwork(), timeout: 300_000 }, () => {
+describe("one of three workers", needsRealNetwork(), () => {
   beforeAll(async () => {
     const settings = ({ xds }: Host) => ({ xds: { address: xds, anonymous: "read" } });
     fleet = await Fleet.start({ network: "real", hosts: { global: 1, iad: 3, fra: 1 }, machines: 0, settings });
@@ -50,12 +50,12 @@ describe("one of three workers", { ...needsRealNetwork(), timeout: 300_000 }, ()
     await put(sick, "alone", 5);
     await put(far, "alone", 6);
     for (const host of [sick, reader]) await untilSays(async () => listAt(host, "web/endpoints"), "1,2,3,4");
-  }, 300_000);
+  });
   afterEach(async () => {
     await fleet.heal();
     await untilSays(async () => srvAt(reader, "web.patina.internal"), "1,2,3");
     await until("status passes", async () => (await fleet.patina("status")).status === 0, WITHIN_MS);
-  }, 300_000);
+  });
   afterAll(async () => fleet.stop());
 
   test("cannot send its changes, so every interface prefers the other machines of its region", async () => {

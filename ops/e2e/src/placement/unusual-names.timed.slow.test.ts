@@ -31,7 +31,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 3 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -53,44 +53,38 @@ async function indexed(): Promise<Set<string>> {
   return apps;
 }
 
-test(
-  "every app that can be published is in the index soon, and the others are reported",
-  { timeout: 60_000 },
-  async () => {
-    const rng = new Rng(33);
-    const names = new Set(["", ".", "..", "x".repeat(255), "x".repeat(256), "x".repeat(300)]);
-    while (names.size < NAMES)
-      names.add(Array.from({ length: 1 + rng.below(3) }, () => PIECES[rng.below(PIECES.length)]).join(""));
-    const apps = [...names].filter((name) => !name.includes("\u0000")); // SQLite's text functions end there.
-    await fleet
-      .client("iad-1")
-      .transact(
-        apps.map((app, n) => ["INSERT INTO machines (id, app, state) VALUES (?, ?, 'started')", [`m${n}`, app]]),
-      );
-    const publishable = apps.filter((app) => appNameProblem(app) === undefined);
-    expect([publishable.length > 50, publishable.length < apps.length - 10]).toEqual([true, true]);
-    await until("the index has them", async () => {
-      const found = await indexed();
-      return publishable.every((app) => found.has(app));
-    });
-    expect([...(await indexed())].toSorted()).toEqual(publishable.toSorted());
-    await until("the others are reported", async () => (await warnings()).includes("these apps cannot be published"));
-    const explained = await fleet.patina("explain", "x".repeat(300), "-o", "json");
-    expect(explained.stdout).toContain("the name has 300 characters, but the limit is 255");
+test("every app that can be published is in the index soon, and the others are reported", async () => {
+  const rng = new Rng(33);
+  const names = new Set(["", ".", "..", "x".repeat(255), "x".repeat(256), "x".repeat(300)]);
+  while (names.size < NAMES)
+    names.add(Array.from({ length: 1 + rng.below(3) }, () => PIECES[rng.below(PIECES.length)]).join(""));
+  const apps = [...names].filter((name) => !name.includes("\u0000")); // SQLite's text functions end there.
+  await fleet
+    .client("iad-1")
+    .transact(apps.map((app, n) => ["INSERT INTO machines (id, app, state) VALUES (?, ?, 'started')", [`m${n}`, app]]));
+  const publishable = apps.filter((app) => appNameProblem(app) === undefined);
+  expect([publishable.length > 50, publishable.length < apps.length - 10]).toEqual([true, true]);
+  await until("the index has them", async () => {
+    const found = await indexed();
+    return publishable.every((app) => found.has(app));
+  });
+  expect([...(await indexed())].toSorted()).toEqual(publishable.toSorted());
+  await until("the others are reported", async () => (await warnings()).includes("these apps cannot be published"));
+  const explained = await fleet.patina("explain", "x".repeat(300), "-o", "json");
+  expect(explained.stdout).toContain("the name has 300 characters, but the limit is 255");
 
-    for (const app of apps) {
-      if (appNameProblem(app) !== undefined)
-        await fleet.client("iad-1").transact([["DELETE FROM machines WHERE app = ?", [app]]]);
-    }
-    await until("nothing is reported any more", async () => (await warnings()) === "");
-    await fleet
-      .client("iad-1")
-      .transact([["INSERT INTO machines (id, app, state) VALUES ('next', 'next', 'started')", []]]);
-    expectWithin(5000, await until("the next app is published", async () => (await indexed()).has("next")));
-  },
-);
+  for (const app of apps) {
+    if (appNameProblem(app) !== undefined)
+      await fleet.client("iad-1").transact([["DELETE FROM machines WHERE app = ?", [app]]]);
+  }
+  await until("nothing is reported any more", async () => (await warnings()) === "");
+  await fleet
+    .client("iad-1")
+    .transact([["INSERT INTO machines (id, app, state) VALUES ('next', 'next', 'started')", []]]);
+  expectWithin(5000, await until("the next app is published", async () => (await indexed()).has("next")));
+});
 
-test("an agent with an address that routers cannot use does not hide its region", { timeout: 60_000 }, async () => {
+test("an agent with an address that routers cannot use does not hide its region", async () => {
   const odd = fleet.host("iad-2");
   await odd.restart({ "api.advertise": odd.api.replace("://", "://reader:secret@") });
   await until("it is reported", async () =>

@@ -18,7 +18,7 @@ beforeAll(async () => {
       ] as const,
   );
   for (const [i, [sql, params]] of rows.entries()) await fleet.client(`iad-${i + 1}`).transact([[sql, [...params]]]);
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -43,44 +43,40 @@ async function inDns(): Promise<string> {
   return numbersOf(await resolver.resolve4("web.patina.internal").catch(() => []));
 }
 
-test(
-  "a worker that is frozen loses its machines within 15 s, and has them back within 2 s",
-  { timeout: 90_000 },
-  async () => {
-    const all = ALL.join();
-    await until("every machine is listed", async () => (await placed()) === all && (await inDns()) === all);
-    const over = new AbortController();
-    const watch = fleet
-      .client("global-1")
-      .events("/v1/apps/web/watch", { timeoutMs: 0, signal: over.signal }) as AsyncIterable<
-      { snapshot?: Listed } & Listed
-    >;
-    let watched = "";
-    const following = (async () => {
-      for await (const event of watch) {
-        const isKeepAlive = Object.keys(event).length === 0;
-        if (!isKeepAlive) watched = hostsIn(event.snapshot ?? event);
-      }
-    })().catch(() => undefined);
-    await until("the watch has them", async () => watched === all);
-
-    const isEverywhere = async (expected: string): Promise<boolean> =>
-      watched === expected && (await placed()) === expected && (await inDns()) === expected;
-    fleet.host("iad-4").freeze();
-    try {
-      expectWithin(15_000, await until("its machine is gone", async () => isEverywhere("1,2,3,5")));
-    } finally {
-      fleet.host("iad-4").thaw();
+test("a worker that is frozen loses its machines within 15 s, and has them back within 2 s", async () => {
+  const all = ALL.join();
+  await until("every machine is listed", async () => (await placed()) === all && (await inDns()) === all);
+  const over = new AbortController();
+  const watch = fleet
+    .client("global-1")
+    .events("/v1/apps/web/watch", { timeoutMs: 0, signal: over.signal }) as AsyncIterable<
+    { snapshot?: Listed } & Listed
+  >;
+  let watched = "";
+  const following = (async () => {
+    for await (const event of watch) {
+      const isKeepAlive = Object.keys(event).length === 0;
+      if (!isKeepAlive) watched = hostsIn(event.snapshot ?? event);
     }
-    // The DNS may repeat an answer for the five seconds that resolvers may cache it, too.
-    expectWithin(2000, await until("its machine is back", async () => watched === all && (await placed()) === all));
-    await until("the DNS has it", async () => (await inDns()) === all);
-    over.abort();
-    await following;
-  },
-);
+  })().catch(() => undefined);
+  await until("the watch has them", async () => watched === all);
 
-test("no machine disappears while each agent restarts in turn", { timeout: 120_000 }, async () => {
+  const isEverywhere = async (expected: string): Promise<boolean> =>
+    watched === expected && (await placed()) === expected && (await inDns()) === expected;
+  fleet.host("iad-4").freeze();
+  try {
+    expectWithin(15_000, await until("its machine is gone", async () => isEverywhere("1,2,3,5")));
+  } finally {
+    fleet.host("iad-4").thaw();
+  }
+  // The DNS may repeat an answer for the five seconds that resolvers may cache it, too.
+  expectWithin(2000, await until("its machine is back", async () => watched === all && (await placed()) === all));
+  await until("the DNS has it", async () => (await inDns()) === all);
+  over.abort();
+  await following;
+});
+
+test("no machine disappears while each agent restarts in turn", async () => {
   const seen = new Set<string>();
   let isOver = false;
   const looking = (async () => {

@@ -17,7 +17,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 3 }, SCHEDULED);
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -48,110 +48,98 @@ function alterCopy(i: number): void {
   }
 }
 
-test(
-  "no checkpoint is taken while copies differ, and a full one follows the repair",
-  { timeout: 120_000 },
-  async () => {
-    await put(0, "m1");
-    await fleet.untilEqual("iad");
-    await until("there is a checkpoint", async () => (await newest()) !== undefined, 60_000);
-    await fleet.host("iad-3").stop();
-    alterCopy(2);
-    await fleet.host("iad-3").start();
-    await until(
-      "every agent sees that copies differ",
-      async () => {
-        const seen = await Promise.all([0, 1, 2].map((i) => agent(i).metric("patina_divergence_total")));
-        return Math.min(...seen) > 0;
-      },
-      60_000,
-    );
-    const refused = await fleet.patina("checkpoint", "create", "--region", "iad");
-    expect([refused.status, refused.stderr]).toEqual([7, expect.stringMatching(/^divergence: no checkpoint is taken/)]);
+test("no checkpoint is taken while copies differ, and a full one follows the repair", async () => {
+  await put(0, "m1");
+  await fleet.untilEqual("iad");
+  await until("there is a checkpoint", async () => (await newest()) !== undefined, 60_000);
+  await fleet.host("iad-3").stop();
+  alterCopy(2);
+  await fleet.host("iad-3").start();
+  await until(
+    "every agent sees that copies differ",
+    async () => {
+      const seen = await Promise.all([0, 1, 2].map((i) => agent(i).metric("patina_divergence_total")));
+      return Math.min(...seen) > 0;
+    },
+    60_000,
+  );
+  const refused = await fleet.patina("checkpoint", "create", "--region", "iad");
+  expect([refused.status, refused.stderr]).toEqual([7, expect.stringMatching(/^divergence: no checkpoint is taken/)]);
 
-    const before = must(await newest(), "a checkpoint");
-    expect((await fleet.patina("verify", "--region", "iad", "--repair")).status).toBe(0);
-    await put(0, "m2");
-    await until(
-      "there is a new full checkpoint",
-      async () => {
-        const now = await newest();
-        return now !== undefined && now.id > before.id && now.level === "base";
-      },
-      60_000,
-    );
-    expect((await fleet.patina("checkpoint", "verify", "latest", "--region", "iad")).stdout).toContain("whole");
-  },
-);
+  const before = must(await newest(), "a checkpoint");
+  expect((await fleet.patina("verify", "--region", "iad", "--repair")).status).toBe(0);
+  await put(0, "m2");
+  await until(
+    "there is a new full checkpoint",
+    async () => {
+      const now = await newest();
+      return now !== undefined && now.id > before.id && now.level === "base";
+    },
+    60_000,
+  );
+  expect((await fleet.patina("checkpoint", "verify", "latest", "--region", "iad")).stdout).toContain("whole");
+});
 
-test(
-  "a delta that does not follow from its parent is found, and a restore falls back to the one before",
-  { timeout: 120_000 },
-  async () => {
-    await fleet.untilEqual("iad");
-    const good = await covering(["m1", "m2"]);
-    for (const name of ["iad-1", "iad-2", "iad-3"]) await fleet.host(name).stop();
-    alterCopy(0);
-    fleet.host("iad-1").launch(); // Alone: no other copy shows that this one is wrong.
-    await until(
-      "it accepts writes",
-      async () =>
-        put(0, "m3").then(
-          () => true,
-          () => false,
-        ),
-      60_000,
-    );
-    await until(
-      "it has taken a delta",
-      async () => {
-        const now = await newest();
-        return now !== undefined && now.id > good && now.level !== "base";
-      },
-      60_000,
-    );
-    await fleet.host("iad-1").stop();
+test("a delta that does not follow from its parent is found, and a restore falls back to the one before", async () => {
+  await fleet.untilEqual("iad");
+  const good = await covering(["m1", "m2"]);
+  for (const name of ["iad-1", "iad-2", "iad-3"]) await fleet.host(name).stop();
+  alterCopy(0);
+  fleet.host("iad-1").launch(); // Alone: no other copy shows that this one is wrong.
+  await until(
+    "it accepts writes",
+    async () =>
+      put(0, "m3").then(
+        () => true,
+        () => false,
+      ),
+    60_000,
+  );
+  await until(
+    "it has taken a delta",
+    async () => {
+      const now = await newest();
+      return now !== undefined && now.id > good && now.level !== "base";
+    },
+    60_000,
+  );
+  await fleet.host("iad-1").stop();
 
-    const verified = await fleet.patina("checkpoint", "verify", "latest", "--region", "iad");
-    expect([verified.status, verified.stdout]).toEqual([7, expect.stringContaining("its rows do not follow from")]);
-    const restored = await fleet.patina("region", "restore", "iad", "--from", "latest", "--replace");
-    expect(restored.stderr).toContain("cannot be restored: its rows do not follow from the checkpoint before");
-    expect([restored.status, restored.stdout]).toEqual([0, expect.stringContaining("newer checkpoints are damaged")]);
-    await fleet.startAgents();
-    expect(await idsAt(0)).toEqual(["m1", "m2"]);
-    expect(existsSync(join(agent(0).nodeDir, "state.db"))).toBe(true);
-    await fleet.untilEqual("iad");
-  },
-);
+  const verified = await fleet.patina("checkpoint", "verify", "latest", "--region", "iad");
+  expect([verified.status, verified.stdout]).toEqual([7, expect.stringContaining("its rows do not follow from")]);
+  const restored = await fleet.patina("region", "restore", "iad", "--from", "latest", "--replace");
+  expect(restored.stderr).toContain("cannot be restored: its rows do not follow from the checkpoint before");
+  expect([restored.status, restored.stdout]).toEqual([0, expect.stringContaining("newer checkpoints are damaged")]);
+  await fleet.startAgents();
+  expect(await idsAt(0)).toEqual(["m1", "m2"]);
+  expect(existsSync(join(agent(0).nodeDir, "state.db"))).toBe(true);
+  await fleet.untilEqual("iad");
+});
 
-test(
-  "an agent that starts from the checkpoint of a copied node merges its rows with those of the members",
-  { timeout: 120_000 },
-  async () => {
-    const state = (i: number) => join(agent(i).nodeDir, "state.db");
-    await fleet.host("iad-3").stop();
-    const copy = join(fleet.dir, "copy.db");
-    copyFileSync(state(2), copy);
-    const { node } = await client(0).request<{ node: string }>("/v1/digest");
-    await fleet.host("iad-3").start();
-    await put(2, "m4");
-    await fleet.untilEqual("iad");
+test("an agent that starts from the checkpoint of a copied node merges its rows with those of the members", async () => {
+  const state = (i: number) => join(agent(i).nodeDir, "state.db");
+  await fleet.host("iad-3").stop();
+  const copy = join(fleet.dir, "copy.db");
+  copyFileSync(state(2), copy);
+  const { node } = await client(0).request<{ node: string }>("/v1/digest");
+  await fleet.host("iad-3").start();
+  await put(2, "m4");
+  await fleet.untilEqual("iad");
 
-    // The copy issues the same versions with another row, and further ones, so that its checkpoint counts as the most complete.
-    await covering((await idsAt(0)).map(String));
-    const objects = await openCheckpointStore(fleet.checkpoints, {
-      wallMs: Date.now,
-      keyFile: undefined,
-      entropy: newBytes,
-    });
-    await fleet.host("iad-2").stop();
-    await takeForged(objects, copy, node);
-    rmSync(agent(1).nodeDir, { recursive: true });
-    await fleet.host("iad-2").start();
-    await fleet.untilEqual("iad", 60_000);
-    expect(await idsAt(0)).toEqual(["forged", "m1", "m2", "m4"]);
-  },
-);
+  // The copy issues the same versions with another row, and further ones, so that its checkpoint counts as the most complete.
+  await covering((await idsAt(0)).map(String));
+  const objects = await openCheckpointStore(fleet.checkpoints, {
+    wallMs: Date.now,
+    keyFile: undefined,
+    entropy: newBytes,
+  });
+  await fleet.host("iad-2").stop();
+  await takeForged(objects, copy, node);
+  rmSync(agent(1).nodeDir, { recursive: true });
+  await fleet.host("iad-2").start();
+  await fleet.untilEqual("iad", 60_000);
+  expect(await idsAt(0)).toEqual(["forged", "m1", "m2", "m4"]);
+});
 
 async function takeForged(objects: ObjectStore, database: string, by: string): Promise<void> {
   const db = new Database(database, { readonly: true });

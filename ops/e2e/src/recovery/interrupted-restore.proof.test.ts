@@ -10,7 +10,7 @@ import { expectRows, generationAt, untilCheckpointed } from "../testing/restores
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 2 } });
-}, 90_000);
+});
 afterAll(async () => fleet.stop());
 
 const RESTORE = ["region", "restore", "iad", "--from", "latest", "--replace"];
@@ -44,12 +44,11 @@ test("a restore that is killed at each step is finished by the same command, in 
   expect(await outputOf(runPatina(RESTORE, env))).toContain("already in generation 2");
   await expectRows(fleet, "iad");
   expect(readdirSync(env.TMPDIR).filter((name) => name.startsWith("patina-restore"))).toEqual([]);
-}, 180_000);
+});
 
 // An S3 server keeps the real time, so only a store in a directory can grow old.
 test.each([{ seconds: 60 }, { hours: 7 * 24 }])(
   "hosts that boot on empty disks after %o have all rows",
-  { timeout: 120_000 },
   async (later) => {
     await fleet.machines.spread("web", 4, fleet.workers);
     await fleet.machines.stop(fleet.machines.running().slice(0, 2));

@@ -6,7 +6,6 @@ import { startQuietFleet } from "../testing/fleets.js";
 import { checkpointAt, expectRows, generationAt } from "../testing/restores.js";
 import { withStoreDown } from "../testing/store-outage.js";
 
-const LONG = { timeout: 300_000 };
 const WITHIN_MS = 60_000;
 
 async function start(release?: string): Promise<{ fleet: Fleet; first: Host }> {
@@ -29,17 +28,16 @@ async function expectJoinsInSecondGeneration(store: "fails" | "hangs", release?:
   await expectRows(fleet, "iad");
 }
 
-test("a new host joins a region that was rolled back, while the store hangs", LONG, async () =>
-  expectJoinsInSecondGeneration("hangs"),
-);
+test("a new host joins a region that was rolled back, while the store hangs", async () =>
+  expectJoinsInSecondGeneration("hangs"));
 
 test(
   "a new host learns the generation from an agent of the last release",
-  { ...LONG, ...skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history") },
+  skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history"),
   async () => expectJoinsInSecondGeneration("fails", buildRelease(LAST_RELEASE)),
 );
 
-test("a new host waits for a seed, and leaves the ended generation of one that missed a rollback", LONG, async () => {
+test("a new host waits for a seed, and leaves the ended generation of one that missed a rollback", async () => {
   const { fleet, first } = await start();
   const down = await withStoreDown();
   const newcomer = await fleet.install("iad", { settings: down });

@@ -7,7 +7,7 @@ import { startQuietFleet } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
 import { directoryOf, takeBase } from "../testing/stores.js";
 
-test("lost-everything", { timeout: 240_000 }, async () => {
+test("lost-everything", async () => {
   const fleet = await startQuietFleet({ iad: 0 });
   onTestFinished(async () => fleet.stop());
   await outputOf(fleet.patina("fleet", "init", "--region", "iad", "--encrypt"));

@@ -46,7 +46,7 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
   beforeAll(async () => {
     ceph = await startCephServer();
     proxy = await startFaultProxy(ceph.endpoint);
-  }, 180_000);
+  });
   afterAll(async () => {
     await proxy.stop();
     await ceph.stop();
@@ -61,10 +61,10 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
       await runPatina(["checkpoint", "keygen", keyFile, "--encrypt"]);
       const checkpoints = await ceph.newStoreUrl({ endpoint: proxy.endpoint });
       it = await startQuietFleet({ iad: 1 }, { "checkpoint.key_file": keyFile }, { checkpoints });
-    }, 180_000);
+    });
     afterAll(() => it.stop());
 
-    test("restores its region from a checkpoint in the bucket", { timeout: 120_000 }, async () => {
+    test("restores its region from a checkpoint in the bucket", async () => {
       const sql = "INSERT INTO machines (id, app, state) VALUES ('m1', 'hello', 'started')";
       const wrote = await patina("exec", "--region", "iad", sql);
       expect(wrote, wrote.stderr).toMatchObject({ status: 0 });
@@ -78,7 +78,7 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
       expect((await it.client("iad-1").query("SELECT id FROM machines")).rows).toEqual([["m1"]]);
     });
 
-    test("fills its bucket again after every object was deleted", { timeout: 120_000 }, async () => {
+    test("fills its bucket again after every object was deleted", async () => {
       const bucket = openObjectStore(it.checkpoints);
       for (const { key } of await bucket.list("")) await bucket.delete(key);
       for (const command of ["create", "drill", "verify"]) {
@@ -96,19 +96,15 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
       expect(await runPatina(["checkpoint", "list", "--fleet", wrong])).toMatchObject({ status: 38 });
     });
 
-    test(
-      "reports a store's error with the same exit status from an agent as from the command",
-      { timeout: 60_000 },
-      async () => {
-        proxy.set({ kind: "error", status: 403, code: "AccessDenied" });
-        const denied = await patina("checkpoint", "create");
-        proxy.set(undefined);
-        expect(denied).toMatchObject({ status: 24, stderr: expect.stringContaining("object-store-access-denied") });
-      },
-    );
+    test("reports a store's error with the same exit status from an agent as from the command", async () => {
+      proxy.set({ kind: "error", status: 403, code: "AccessDenied" });
+      const denied = await patina("checkpoint", "create");
+      proxy.set(undefined);
+      expect(denied).toMatchObject({ status: 24, stderr: expect.stringContaining("object-store-access-denied") });
+    });
   });
 
-  test("each fault of the store has its own exit status", { timeout: 120_000 }, async () => {
+  test("each fault of the store has its own exit status", async () => {
     const url = (profile: string): Promise<string> => ceph.newStoreUrl({ endpoint: proxy.endpoint, profile });
     proxy.set(undefined);
     const good = await url("default");

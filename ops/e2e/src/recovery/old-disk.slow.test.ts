@@ -10,7 +10,6 @@ import { checkpointAt, generationAt, untilCheckpointed } from "../testing/restor
 
 const WITHIN_MS = 60_000;
 const FINDING = "has writes that this agent lacks";
-const LONG = { timeout: 300_000 };
 
 async function start(hosts: number): Promise<Fleet> {
   const fleet = await startQuietFleet({ iad: hosts }, SCHEDULED);
@@ -69,7 +68,7 @@ async function expectRemedy(fleet: Fleet, host: Host, token: string): Promise<vo
   expect(page.left).toEqual([]);
 }
 
-test("a region's only host comes back from a snapshot", LONG, async () => {
+test("a region's only host comes back from a snapshot", async () => {
   const fleet = await start(1);
   const [host, snapshot] = [fleet.host("iad-1"), join(fleet.dir, "snapshot")];
   const token = await prepare(fleet, host);
@@ -85,7 +84,7 @@ test("a region's only host comes back from a snapshot", LONG, async () => {
   await expectRemedy(fleet, host, token);
 });
 
-test("one of two hosts was stopped, and starts after the other has died for good", LONG, async () => {
+test("one of two hosts was stopped, and starts after the other has died for good", async () => {
   const fleet = await start(2);
   const [stopped, dead] = [fleet.host("iad-1"), fleet.host("iad-2")];
   const token = await prepare(fleet, stopped);
@@ -99,7 +98,7 @@ test("one of two hosts was stopped, and starts after the other has died for good
   await expectRemedy(fleet, stopped, token);
 });
 
-test("a rolling restart, a week off and a healed partition leave no finding", LONG, async () => {
+test("a rolling restart, a week off and a healed partition leave no finding", async () => {
   const fleet = await start(2);
   const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
   const expectNoFinding = async (): Promise<void> => {

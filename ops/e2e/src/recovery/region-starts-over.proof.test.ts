@@ -11,7 +11,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -33,7 +33,7 @@ async function patina(...args: string[]): Promise<string> {
   return stdout;
 }
 
-test("a region without disks and checkpoints starts over, and publishes again", { timeout: 120_000 }, async () => {
+test("a region without disks and checkpoints starts over, and publishes again", async () => {
   await write("m1", "before");
   await found("before");
   await patina("checkpoint", "create", "--region", "iad");

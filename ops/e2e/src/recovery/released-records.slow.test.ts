@@ -45,7 +45,7 @@ test("a worker's database keeps its rows, its outages and an adoption order that
   expect(Object.keys(database.orders.of("iad-3"))).toContain("adoption/92ea690d8a15ec15e2981e771e32bcd9");
 });
 
-test("a restore brings back the write of a checkpoint that is noted as ahead", { timeout: 120_000 }, async () => {
+test("a restore brings back the write of a checkpoint that is noted as ahead", async () => {
   for (const [key, bytes] of Object.entries(oldDisk.store)) {
     const path = join(dir, "store", key);
     mkdirSync(dirname(path), { recursive: true });

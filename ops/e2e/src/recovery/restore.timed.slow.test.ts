@@ -14,7 +14,7 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
   await fleet.machines.spread("web", 6, fleet.workers);
   await fleet.untilEqual("iad");
-}, 90_000);
+});
 afterAll(async () => fleet.stop());
 
 const RESTORE = ["region", "restore", "iad", "--from", "latest"];
@@ -30,7 +30,7 @@ const stored = (url = fleet.checkpoints): string[] =>
     .filter((it) => it.startsWith("v1"))
     .sort();
 
-describe("a restore", { timeout: 120_000 }, () => {
+describe("a restore", () => {
   test("refuses a running region, and its dry run counts the restored rows and writes nothing", async () => {
     await checkpointAt("iad-1");
     const before = stored();

@@ -104,18 +104,18 @@ async function emptyStore(cluster: string): Promise<void> {
   for (const { key } of await objects.list(`v1/${cluster}/`)) await objects.delete(key);
 }
 
-describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_000 }, () => {
+describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
   beforeAll(async () => {
     const ceph = await startCephServer();
     proxy = await startFaultProxy(ceph.endpoint);
     objects = openObjectStore(await ceph.newStoreUrl({ endpoint: proxy.endpoint }));
     return async () => void (await Promise.all([proxy.stop(), ceph.stop()]));
-  }, 120_000);
+  });
 
   beforeAll(async () => {
     fleet = await Fleet.start({ checkpoints: objects.url });
     return async () => fleet.stop();
-  }, 120_000);
+  });
 
   test("a host that may not delete is told so, unless its fleet was made for that", async () => {
     const dir = ["--dir", join(fleet.dir, "patina-fleet")];
@@ -131,7 +131,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
       runPatina(["fleet", "add", "iad", "iad-1", "--address", fleet.host("iad-1").address, "--out", file, ...dir]),
     );
     expect(readFileSync(file, "utf8")).toMatch(/retention = \W+none/);
-  }, 60_000);
+  });
 
   test("bad-data", async (context) => {
     const { page, judge } = await follow(context);

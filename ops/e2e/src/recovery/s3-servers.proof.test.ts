@@ -85,7 +85,7 @@ async function untilStatus(fleet: Fleet, wanted: number, withinMs = WITHIN_MS): 
 for (const { name, skip, start, isVersioned = false, lacks } of SERVERS) {
   describe(name, skip, () => {
     let server: S3Server;
-    beforeAll(async () => void (server = await start()), 180_000);
+    beforeAll(async () => void (server = await start()));
     afterAll(async () => server.stop());
 
     async function newStore(parameters = parametersFor(name)): Promise<string> {
@@ -166,7 +166,7 @@ for (const { name, skip, start } of SERVERS.filter(({ hasLock }) => hasLock)) {
 
 describe("a bucket of Ceph whose settings change", ceph, () => {
   let server: CephServer;
-  beforeAll(async () => void (server = await startCephServer()), 180_000);
+  beforeAll(async () => void (server = await startCephServer()));
   afterAll(async () => server.stop());
 
   test("doctor accepts a right to list only the prefix, and still sees a missing right to read", LONG, async () => {

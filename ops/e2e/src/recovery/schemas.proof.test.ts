@@ -16,7 +16,7 @@ const DOMAINS = "CREATE TABLE domains (name TEXT NOT NULL PRIMARY KEY);";
 describe.each([
   { cluster: "iad", hosts: { global: 1, iad: KINDS.length }, ways: WAYS },
   { cluster: "global", hosts: { global: KINDS.length, iad: 1 }, ways: [...WAYS, "--from regions"] as const },
-])("the table of $cluster", { timeout: 300_000 }, ({ cluster, hosts, ways }) => {
+])("the table of $cluster", ({ cluster, hosts, ways }) => {
   let fleet: Fleet;
   let table: SchemaTable;
   beforeAll(async () => {
@@ -24,7 +24,7 @@ describe.each([
     await fleet.machines.spread("web", 2, fleet.workers);
     table = new SchemaTable(fleet, cluster, KINDS);
     await table.setUp();
-  }, 300_000);
+  });
   afterAll(async () => fleet.stop());
 
   const expectRestored = async (way: Way): Promise<void> => {
@@ -69,7 +69,7 @@ async function domainsAt({ client }: Host): Promise<unknown[]> {
   return (await client.query("SELECT name FROM domains ORDER BY name")).rows.flat();
 }
 
-describe("a rebuilt index", { timeout: 300_000 }, () => {
+describe("a rebuilt index", () => {
   test("takes tables that the routers have lost from the checkpoint, and its plan says when that is damaged", async () => {
     const { fleet, router } = await fleetWithDomains();
     await router.client.call(API.createCheckpoint);
@@ -128,7 +128,6 @@ test.skipIf(!hasRelease("00e4f0f2"))(
     const { stderr } = await fleet.patina("region", "rollback", "--region", "iad", "--to", id, "--dry-run");
     expect(stderr).toContain("iad-1: agents of 0.4.0 or earlier will NOT START if their schema files lack part of");
   },
-  120_000,
 );
 
 test("a table that files have added since the last base is part of the restored schema", async () => {
@@ -154,4 +153,4 @@ test("a table that files have added since the last base is part of the restored 
   await host.start();
   expect((await host.client.query("SELECT * FROM notes")).rows).toEqual([["a", "007"]]);
   await expectFinding(host, "define notes.body differently");
-}, 180_000);
+});

@@ -10,7 +10,7 @@ import { SchemaTable } from "../testing/schema-table.js";
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
-}, 90_000);
+});
 afterAll(async () => fleet.stop());
 
 const patina = async (...args: string[]): Promise<string> => outputOf(fleet.patina(...args));
@@ -27,7 +27,7 @@ test("a rollback ends with running agents whose files are narrower, conflicting 
   await host.start();
   expect((await host.client.query("SELECT id FROM notes")).rows).toEqual([["kept"]]);
   await expectFinding(host, "cannot be read, so this agent uses the schema of its database");
-}, 180_000);
+});
 
 test("rebuilding the index keeps a user's table, with rows that no checkpoint has", async () => {
   const file = join(fleet.dir, "global.sql");
@@ -49,7 +49,7 @@ test("rebuilding the index keeps a user's table, with rows that no checkpoint ha
   ]);
   expect(await client.request("/v1/schema")).toMatchObject({ history: [{ version: 1 }] });
   expect(await client.request("/v1/salvage")).toEqual({ files: [] });
-}, 120_000);
+});
 
 test("a user's global row that a rollback takes back is reported, and can be replayed", async () => {
   const { client } = fleet.host("global-1");
@@ -64,4 +64,4 @@ test("a user's global row that a rollback takes back is reported, and can be rep
     "example.com",
     "late.example",
   ]);
-}, 120_000);
+});

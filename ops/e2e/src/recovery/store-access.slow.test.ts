@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { takeBase } from "../testing/stores.js";
 
-test("an ignored proxy only warns, and replaced keys need no restart", { timeout: 180_000 }, async () => {
+test("an ignored proxy only warns, and replaced keys need no restart", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-store-access-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const habits = { keyId: "" };

@@ -14,7 +14,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -49,7 +49,7 @@ test("a program may send its whole table in one list, since only the rows that c
   expect(await send(host, "PUT", withCpus(10_002))).toMatchObject({ status: 413, code: "transaction-too-large" });
 });
 
-describe("the HTTP API", { timeout: 30_000 }, () => {
+describe("the HTTP API", () => {
   test("answers a transaction in Corrosion's format, and streams a query as NDJSON", needs("curl"), async () => {
     const statements = [
       "INSERT INTO machines (id, app) VALUES ('c0', 'curl')",
@@ -167,7 +167,7 @@ describe("the HTTP API", { timeout: 30_000 }, () => {
   });
 });
 
-test("the database file shows plain rows in sqlite3", { timeout: 20_000, ...needs("sqlite3") }, async () => {
+test("the database file shows plain rows in sqlite3", needs("sqlite3"), async () => {
   await agent().client.transact(["INSERT INTO machines (id, app) VALUES ('s1', 'plain')"]);
   const sql = "SELECT * FROM machines WHERE app = 'plain' LIMIT 3";
   const { stdout } = await runCommand("sqlite3", ["-header", join(agent().nodeDir, "state.db"), sql]);
@@ -177,7 +177,7 @@ test("the database file shows plain rows in sqlite3", { timeout: 20_000, ...need
   ]);
 });
 
-describe("an agent that cannot start", { timeout: 30_000 }, () => {
+describe("an agent that cannot start", () => {
   let serial = 0;
 
   async function start(change: (toml: string) => string, dir = join(fleet.dir, `wrong-${serial++}`)) {

@@ -10,7 +10,7 @@ const SCHEMA = `CREATE TABLE tasks (host BLOB NOT NULL, id TEXT NOT NULL, big IN
   at TIMESTAMP NOT NULL DEFAULT '1970-01-01 00:00:00', name TEXT AS (json_extract(spec, '$.name')), PRIMARY KEY (host, id));`;
 const ALL = "SELECT hex(host), id, quote(big), quote(ratio), quote(at), name FROM tasks ORDER BY 1, 2";
 
-test("a running cluster's rows arrive exactly, and so do its later changes", { timeout: 120_000 }, async () => {
+test("a running cluster's rows arrive exactly, and so do its later changes", async () => {
   const fleet = await startQuietFleet({ iad: 1 });
   const files = { SCHEMA: join(fleet.dir, "schema.sql"), STATE: join(fleet.dir, "corrosion.db") };
   const corrosion = new Database(files.STATE);

@@ -7,7 +7,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 3 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -16,7 +16,7 @@ interface Members {
   readonly members: readonly { readonly nodeId: string; readonly state: string }[];
 }
 
-test("an evicted member returns under a new id and catches up", { timeout: 90_000 }, async () => {
+test("an evicted member returns under a new id and catches up", async () => {
   const [first, third, victim] = [fleet.client("iad-1"), fleet.client("iad-3"), fleet.host("iad-3")];
   await first.transact(["INSERT INTO machines (id, app, state) VALUES ('1', 'web', 'started')"]);
   await fleet.untilEqual("iad");

@@ -33,7 +33,7 @@ beforeAll(async () => {
     );
     return found.every((it) => it !== undefined);
   });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -58,7 +58,7 @@ async function start(...names: string[]): Promise<void> {
   await Promise.all(names.map(async (name) => fleet.host(name).start()));
 }
 
-test("claim events count only the claimed rows of each table", { timeout: 60_000 }, async () => {
+test("claim events count only the claimed rows of each table", async () => {
   await client(0).transact([
     "INSERT INTO jobs (id, worker) VALUES ('claimed-1', 'iad-1'), ('claimed-2', 'iad-1')",
     "INSERT INTO volumes VALUES ('claimed', 1, 'iad-1')",
@@ -78,7 +78,7 @@ test("claim events count only the claimed rows of each table", { timeout: 60_000
   ]);
 });
 
-describe("the command line", { timeout: 60_000 }, () => {
+describe("the command line", () => {
   test("hands a row over through the agent of its owner, and reports a conflict at any other agent", async () => {
     await client(0).transact([
       "INSERT INTO jobs (id, worker) VALUES ('cli', 'iad-1')",
@@ -126,7 +126,7 @@ describe("the command line", { timeout: 60_000 }, () => {
   });
 });
 
-describe("killing an agent with SIGKILL during a hand-over", { timeout: 300_000 }, () => {
+describe("killing an agent with SIGKILL during a hand-over", () => {
   test("leaves one owner that all agents agree on, and loses no acknowledged write", async () => {
     await client(0).transact(["INSERT INTO jobs (id, worker) VALUES ('m', 'iad-1')"]);
     await fleet.untilEqual("iad");
@@ -180,7 +180,7 @@ async function handOverAndKill(
   return { acknowledged, isHanded };
 }
 
-describe("a worker that was cut off", { timeout: 120_000 }, () => {
+describe("a worker that was cut off", () => {
   test("loses a row that was claimed meanwhile: its late write is rejected, and the agent reports that", async () => {
     await client(0).transact(["INSERT INTO jobs (id, worker) VALUES ('late', 'iad-1')"]);
     await fleet.untilEqual("iad");

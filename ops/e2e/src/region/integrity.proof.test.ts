@@ -24,7 +24,7 @@ beforeAll(async () => {
   const loose = join(fleet.dir, "loose.sql");
   writeFileSync(loose, readFileSync(SCHEMA, "utf8").replace(/CHECK \(.*\)\),/, ","));
   peer = await fleet.add("iad", { settings: { "schema.paths": [loose], global: undefined } });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -65,7 +65,7 @@ function withFile<T>(path: string, work: (db: Database) => T): T {
 
 const execOn = (path: string, sql: string): void => withFile(path, (db) => void db.exec(sql));
 
-describe("a change that cannot be applied", { timeout: 60_000 }, () => {
+describe("a change that cannot be applied", () => {
   test("is listed within a second, delays no other change, and leaves the last good row in place", async () => {
     await client(0).transact(["INSERT INTO machines (id, app, state) VALUES ('p1', 'poison', 'started')"]);
     await until("the peer has it", async () => {
@@ -136,7 +136,7 @@ describe("a change that cannot be applied", { timeout: 60_000 }, () => {
   });
 });
 
-describe("a discarded change", { timeout: 60_000 }, () => {
+describe("a discarded change", () => {
   test("disappears from every agent that had it, and the digests are equal", async () => {
     const { origin, version } = must((await quarantineOf(0)).changes[0], "what makes no sense");
     const discard = async (...more: string[]) => {
@@ -177,7 +177,7 @@ interface Place {
   readonly bucket: number;
 }
 
-describe("patina verify", { timeout: 60_000 }, () => {
+describe("patina verify", () => {
   const verify = async (...more: string[]) => {
     const { status, stdout, stderr } = await patina("verify", "--region", "iad", "-o", "json", ...more);
     if (stdout === "") throw new Error(stderr);

@@ -8,7 +8,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 3 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 

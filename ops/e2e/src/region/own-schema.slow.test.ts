@@ -67,4 +67,4 @@ test("status fails while no table names apps, and a table with @app is published
     const later = await fleet.patina("status");
     return (later.stdout + later.stderr).includes("only in vms are not published");
   });
-}, 120_000);
+});

@@ -12,7 +12,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 2 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -24,7 +24,7 @@ async function read(id: string, i = 0) {
   return { status: response.status, etag: must(response.headers.get("etag") ?? "", "an etag"), object };
 }
 
-describe("a conditional write of a row", { timeout: 30_000 }, () => {
+describe("a conditional write of a row", () => {
   test("succeeds for one of several simultaneous writers, and the others try again", async () => {
     await send(agent(), "PUT", { id: "counter", app: "condition" }, { "if-none-match": "*" });
     let refused = 0;
@@ -65,7 +65,7 @@ describe("a conditional write of a row", { timeout: 30_000 }, () => {
   });
 });
 
-describe("a bulk write", { timeout: 60_000 }, () => {
+describe("a bulk write", () => {
   test("stops at the first invalid line, names it, and keeps the rows before it", async () => {
     const text = `${lines("bad", 150)}{"id":"bad-x","app":"bad","state":"flying"}\n${lines("bad-later", 50)}`;
     const answer = await send(agent(), "PUT", text, STREAM);
@@ -123,7 +123,7 @@ describe("a bulk write", { timeout: 60_000 }, () => {
   });
 });
 
-describe("patina import", { timeout: 60_000 }, () => {
+describe("patina import", () => {
   test("imports NDJSON and CSV with the types of the table, and reports the result", async () => {
     const ndjson = await fleet.patina(...importArgs(fileIn(fleet, "a.ndjson", lines("nd", 2500)), "-o", "json"));
     expect(ndjson.status).toBe(0);

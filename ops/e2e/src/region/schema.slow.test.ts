@@ -12,12 +12,12 @@ const dir = mkdtempSync(join(tmpdir(), "patina-schema-cli-"));
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 3 });
-}, 90_000);
+});
 
 afterAll(async () => {
   await fleet.stop();
   rmSync(dir, { recursive: true, force: true });
-}, 60_000);
+});
 
 const agents = () => fleet.hosts("iad");
 const client = (i: number) => must(agents()[i], "an agent").client;
@@ -30,7 +30,7 @@ async function schemaFile(name: string, more: string): Promise<string> {
   return file;
 }
 
-describe("patina schema", { timeout: 60_000 }, () => {
+describe("patina schema", () => {
   test("plan shows the changes without applying them", async () => {
     const file = await schemaFile("plan.sql", "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body TEXT);");
     const { status, stdout } = await patina("schema", "plan", file);
@@ -86,24 +86,20 @@ describe("patina schema", { timeout: 60_000 }, () => {
   });
 });
 
-test(
-  "a schema without its comments is refused until they are named, and warns that no apps are published",
-  { timeout: 60_000 },
-  async () => {
-    const { sql } = await client(0).request<{ sql: string }>("/v1/schema");
-    const file = join(dir, "bare.sql");
-    writeFileSync(file, sql.replaceAll(/^--.*$/gm, ""));
-    const refused = await patina("schema", "apply", file);
-    expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("--ignore machines.@app")]);
-    const planned = await patina("schema", "plan", file, "--ignore", "machines.@app", "--ignore", "machines.@owner");
-    expect([planned.stdout, planned.stderr]).toEqual([
-      "- machines.@app\n- machines.@owner\n",
-      expect.stringContaining("the region publishes no apps"),
-    ]);
-  },
-);
+test("a schema without its comments is refused until they are named, and warns that no apps are published", async () => {
+  const { sql } = await client(0).request<{ sql: string }>("/v1/schema");
+  const file = join(dir, "bare.sql");
+  writeFileSync(file, sql.replaceAll(/^--.*$/gm, ""));
+  const refused = await patina("schema", "apply", file);
+  expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("--ignore machines.@app")]);
+  const planned = await patina("schema", "plan", file, "--ignore", "machines.@app", "--ignore", "machines.@owner");
+  expect([planned.stdout, planned.stderr]).toEqual([
+    "- machines.@app\n- machines.@owner\n",
+    expect.stringContaining("the region publishes no apps"),
+  ]);
+});
 
-test("a new column makes no agent examine the region's apps again", { timeout: 60_000 }, async () => {
+test("a new column makes no agent examine the region's apps again", async () => {
   const apps = 300;
   const statements = Array.from(
     { length: apps },
@@ -124,7 +120,7 @@ test("a new column makes no agent examine the region's apps again", { timeout: 6
   }
 });
 
-test("a live query that is resumed after its agent was killed skips no change", { timeout: 60_000 }, async () => {
+test("a live query that is resumed after its agent was killed skips no change", async () => {
   const query = "SELECT id, state FROM machines WHERE app = 'followed'";
   const add = async (id: string) =>
     client(0).transact([["INSERT INTO machines (id, app, state) VALUES (?, 'followed', 'started')", [id]]]);

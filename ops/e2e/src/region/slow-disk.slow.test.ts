@@ -44,7 +44,7 @@ async function writeUntilRestart(writer: Host, apps: number, rowBytes: number, a
   await until(`the log of ${file} starts over`, write, WITHIN_MS);
 }
 
-test("the main thread syncs only its own writes", { ...needs(STRACE), timeout: 300_000 }, async () => {
+test("the main thread syncs only its own writes", needs(STRACE), async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1 });
   onTestFinished(async () => fleet.stop());
   const [agent, far] = [fleet.host("iad-1"), fleet.host("fra-1")];

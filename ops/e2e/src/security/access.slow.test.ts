@@ -17,7 +17,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2, fra: 1 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -92,7 +92,7 @@ describe.each([
         expect([route, await status(route, right === "public" ? "read" : right)]).toEqual([route, "accepted"]);
       }
     }
-  }, 120_000);
+  });
 
   test("does the same with certificates", async () => {
     const pairs = await certificates(cluster);
@@ -112,7 +112,7 @@ describe.each([
       expect([route, await status(route, right)]).toEqual([route, "accepted"]);
       if (less !== undefined) expect([route, await status(route, less)]).toEqual([route, "403"]);
     }
-  }, 120_000);
+  });
 });
 
 test("members need no token: a member's credential opens its routes, and only at the agent for which it is made", async () => {
@@ -151,7 +151,7 @@ test("placements, watches and queries cross the regions, though no agent accepts
   for await (const event of router.events("/v1/queries?scope=all", query)) if ("row" in event) rows.push(event["row"]);
   expect(rows).toEqual([[1, ["fra", "a-1"]]]);
   expect(await patina("verify", "--all")).toContain("exactly what the regions have");
-}, 60_000);
+});
 
 test("programs of the same machine use a socket with a right of its own, also after the agent was killed", async () => {
   const host = fleet.host("iad-2");
@@ -170,7 +170,7 @@ test("programs of the same machine use a socket with a right of its own, also af
   await until("it is gone", async () => (await statusOf("GET", "/livez")) === 0);
   await until("the next process uses the same socket", async () => (await statusOf("GET", "/v1/apps")) === 200);
   await host.ready();
-}, 60_000);
+});
 
 test("agents go from open to enforced access one by one while requests are answered, and back", async () => {
   const token = await tokenOf("iad", "write");
@@ -215,4 +215,4 @@ test("agents go from open to enforced access one by one while requests are answe
   }
   expect(failures).toEqual([]);
   expect(answered).toBeGreaterThan(100);
-}, 90_000);
+});

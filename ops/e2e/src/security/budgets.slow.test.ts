@@ -16,7 +16,7 @@ const sockets: Socket[] = [];
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1 });
-}, 90_000);
+});
 
 afterEach(() => sockets.splice(0).forEach((socket) => socket.destroy()));
 afterAll(async () => fleet.stop());
@@ -56,7 +56,6 @@ test.each([false, true])(
     expect(statuses.filter((status) => status !== 401 && status !== 0)).toEqual([]);
     expect((await memoryOf(router)) - before).toBeLessThan(GROWTH_MAX);
   },
-  60_000,
 );
 
 test("a writer's unfinished bodies wait unread and are then refused, while another caller's large body is taken", async () => {
@@ -79,7 +78,7 @@ test("a writer's unfinished bodies wait unread and are then refused, while anoth
   expect((await memoryOf(host)) - before).toBeLessThan(GROWTH_MAX);
   await until("all but the caller's share are refused", () => statuses.length === 98, 60_000);
   expect(statuses).toContain(429);
-}, 90_000);
+});
 
 test("one caller's stalled loads leave room for another caller's", async () => {
   const [host, token] = [fleet.host("iad-1"), await fleet.token("iad", "write")];
@@ -106,7 +105,7 @@ test("a client that pipelines requests without reading is disconnected, and one 
   const modest = await dial(host);
   modest.write(`${`${request}\r\n`.repeat(49)}${request}Connection: close\r\n\r\n`);
   expect((await text(modest)).match(/HTTP\/1\.1 200 /g)).toHaveLength(50);
-}, 60_000);
+});
 
 // It comes last, because the agent then tells this address to wait.
 test("refused requests with long paths leave a short log", async () => {
@@ -121,4 +120,4 @@ test("refused requests with long paths leave a short log", async () => {
     .filter((line) => line.includes("/v1/tokens/"));
   expect(lines.length).toBeGreaterThan(0);
   expect(Math.max(...lines.map(({ length }) => length))).toBeLessThan(600);
-}, 90_000);
+});

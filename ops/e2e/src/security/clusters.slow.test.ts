@@ -63,7 +63,7 @@ const tokens = new Map<string, string>();
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 1, fra: 1 }, machines: 0, settings: allListeners });
   for (const cluster of CLUSTERS) tokens.set(cluster, await newToken(fleet, cluster, "--right", "operate"));
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -120,7 +120,7 @@ describe.each(["iad", "global"])("an agent of %s", (home) => {
     expect(await openedBy(host, async () => `Bearer ${tokens.get(home)}`)).toEqual([...namesOf(routes), ...listeners]);
     // One of these routes has drained the region.
     if (home === "iad") await host.client.request("/v1/region/resume", { method: "POST" });
-  }, 120_000);
+  });
 
   test("opens only the named routes to the members of the other tier, and nothing to another region's", async () => {
     const host = fleet.host(`${home}-1`);
@@ -128,7 +128,7 @@ describe.each(["iad", "global"])("an agent of %s", (home) => {
     const paths = new Set(opened.map((route) => route.replace(/^\w+ \/v1\//, "")));
     expect(paths).toEqual(new Set(FOR_GUESTS[home]));
     if (home === "iad") expect(await openedBy(host, memberOf("fra", host))).toEqual([]);
-  }, 120_000);
+  });
 
   test("lets `discover` resolve apps without SQL, and a limited token only touch routes of single apps and rows", async () => {
     const host = fleet.host(`${home}-1`);
@@ -147,7 +147,7 @@ describe.each(["iad", "global"])("an agent of %s", (home) => {
     expect(new Set(await openedBy(host, async () => `Bearer ${limited}`))).toEqual(
       new Set([...ofRows, "GET /v1/schema", "GET /v1/watch"]),
     );
-  }, 120_000);
+  });
 });
 
 test("a limited token sees and changes its own apps, and no row of another app in any way", async () => {
@@ -196,7 +196,7 @@ test("a limited token sees and changes its own apps, and no row of another app i
     app: "bank",
     error: { code: "right-missing" },
   });
-}, 60_000);
+});
 
 test("where names ignore case, a limited token needs the app that is found, also after a wait", async () => {
   const host = fleet.host("iad-1");
@@ -216,7 +216,7 @@ test("where names ignore case, a limited token needs the app that is found, also
   await put("Case-B");
   expect((await waiting).status).toBe(403);
   expect((await ask("case-b")).status).toBe(403);
-}, 60_000);
+});
 
 test("a worker refuses to watch a name that no app can have", async () => {
   for (const query of ["", "?everywhere=true"]) {
@@ -245,7 +245,7 @@ test("the command resolves and imports with a limited token, at a worker and at 
     expect(await outputOf(patina("apps", "resolve", "shop-cli"))).toContain("found");
     expect((await patina("apps", "resolve", "bank")).stderr).toContain("is limited to shop-*");
   }
-}, 90_000);
+});
 
 test("the command gives no token to a server that only claims to be of the global tier", async () => {
   const { certificate: cert, key } = memberPair(fleet.host("iad-1"));
@@ -262,4 +262,4 @@ test("the command gives no token to a server that only claims to be of the globa
   const { stderr } = await runCommand(process.execPath, [PATINA, "status"], env);
   expect(seen).toEqual([undefined]);
   expect(stderr).toContain("its certificate is from iad, so it gets no credential for global");
-}, 60_000);
+});

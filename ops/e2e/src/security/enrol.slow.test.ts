@@ -50,7 +50,7 @@ beforeAll(async () => {
   await untilJoined([signer, worker]);
   root = (await openAuthorityDir(fleet.authority("iad"))).authority;
   signers = openAuthorityFile(readFileSync(join(signer.tlsDir, "signers.pem"), "utf8"), "signers.pem");
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 function nodeOf(host: Host): string {

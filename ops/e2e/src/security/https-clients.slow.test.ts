@@ -24,12 +24,12 @@ beforeAll(async () => {
   named = fleet.host("iad-2");
   url = named.api;
   home = mkdtempSync(join(tmpdir(), "patina-clients-"));
-}, 60_000);
+});
 
 afterAll(async () => {
   rmSync(home, { recursive: true, force: true });
   await fleet.stop();
-}, 60_000);
+});
 
 test("curl accepts it by name and by address, and nothing without the authority", needs("curl"), async () => {
   const options = ["-s", "--resolve", `${new URL(url).host}:${named.ip}`];
@@ -58,7 +58,7 @@ test("Node's fetch accepts it", async () => {
   expect(stdout).toBe('{"status":"ok","cluster":"iad"}');
 });
 
-test("a renewed certificate is served without a restart", { timeout: 30_000 }, async () => {
+test("a renewed certificate is served without a restart", async () => {
   const { port } = new URL(url);
   const served = async (): Promise<string> =>
     new Promise((resolve, reject) => {
@@ -75,7 +75,7 @@ test("a renewed certificate is served without a restart", { timeout: 30_000 }, a
   await until("another certificate is served", async () => (await served()) !== before);
 });
 
-test("Prometheus scrapes it with a token", { ...needs("prometheus"), timeout: 60_000 }, async () => {
+test("Prometheus scrapes it with a token", needs("prometheus"), async () => {
   const created = await fleet.patina("token", "create", "--region", "iad", "--right", "read", "--name", "prometheus");
   const [file, port] = [join(home, "prometheus.yml"), await freePorts(1)];
   const target = `${named.ip}:${new URL(url).port}`;
@@ -118,7 +118,7 @@ async function browse(address: string): Promise<string> {
   return (await runCommand("chromium", options, { HOME: home })).stdout;
 }
 
-test("a browser accepts it", { ...needs("chromium", "certutil"), timeout: 60_000 }, async () => {
+test("a browser accepts it", needs("chromium", "certutil"), async () => {
   const store = `sql:${join(home, ".pki/nssdb")}`;
   mkdirSync(join(home, ".pki/nssdb"), { recursive: true });
   execFileSync("certutil", ["-d", store, "-N", "--empty-password"]);
@@ -126,7 +126,7 @@ test("a browser accepts it", { ...needs("chromium", "certutil"), timeout: 60_000
   expect(await browse(`${url}/livez`)).toContain('{"status":"ok","cluster":"iad"}');
 });
 
-test("a page of another site cannot write through the browser", { ...needs("chromium"), timeout: 60_000 }, async () => {
+test("a page of another site cannot write through the browser", needs("chromium"), async () => {
   // This agent gives every program of this machine the right to write.
   await fleet.host("iad-1").restart(NO_CREDENTIALS);
   const api = withoutTls(fleet.host("iad-1").api);

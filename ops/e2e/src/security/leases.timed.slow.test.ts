@@ -18,7 +18,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 2 }, machines: 2, settings: allListeners });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -121,26 +121,22 @@ async function openAll(host: Host, authorization: string): Promise<Streams> {
 test.each([
   ["iad-2", 12],
   ["global-1", 5],
-])(
-  "the streams of a token at %s end when it is revoked, and those of another token stay",
-  async (name, count) => {
-    const host = fleet.host(name);
-    const open = async (): Promise<[string, Streams]> => {
-      const token = await newToken(fleet, host.cluster, "--right", "write");
-      return [token, await openAll(host, `Bearer ${token}`)];
-    };
-    const [[token, streams], [other, staying]] = [await open(), await open()];
-    expect(streams.open.size).toBe(count);
-    // Only the cluster's first agent is told, so the other one learns by gossip.
-    await fleet.client(`${host.cluster}-1`).request(`/v1/tokens/${token}`, { method: "DELETE" });
-    expect(await streams.outlasting()).toEqual([]);
-    expect(staying.open.size).toBe(count);
-    await outputOf(fleet.patina("token", "revoke", other, ...whereIs(host.cluster)));
-    expect(await staying.outlasting()).toEqual([]);
-    expect(host.log()).not.toContain(token.slice(-43));
-  },
-  90_000,
-);
+])("the streams of a token at %s end when it is revoked, and those of another token stay", async (name, count) => {
+  const host = fleet.host(name);
+  const open = async (): Promise<[string, Streams]> => {
+    const token = await newToken(fleet, host.cluster, "--right", "write");
+    return [token, await openAll(host, `Bearer ${token}`)];
+  };
+  const [[token, streams], [other, staying]] = [await open(), await open()];
+  expect(streams.open.size).toBe(count);
+  // Only the cluster's first agent is told, so the other one learns by gossip.
+  await fleet.client(`${host.cluster}-1`).request(`/v1/tokens/${token}`, { method: "DELETE" });
+  expect(await streams.outlasting()).toEqual([]);
+  expect(staying.open.size).toBe(count);
+  await outputOf(fleet.patina("token", "revoke", other, ...whereIs(host.cluster)));
+  expect(await staying.outlasting()).toEqual([]);
+  expect(host.log()).not.toContain(token.slice(-43));
+});
 
 test("the streams of a certificate end when it is revoked", async () => {
   const [host, out] = [fleet.host("iad-2"), join(fleet.dir, "alice")];
@@ -151,7 +147,7 @@ test("the streams of a certificate end when it is revoked", async () => {
   expect(streams.open.size).toBe(11);
   await outputOf(fleet.patina("revoke", "certificate", join(out, "iad.crt"), "--region", "iad"));
   expect(await streams.outlasting()).toEqual([]);
-}, 90_000);
+});
 
 test("the streams of a member end when its authority is removed", async () => {
   const host = fleet.host("iad-2");
@@ -161,7 +157,7 @@ test("the streams of a member end when its authority is removed", async () => {
   rmSync(file);
   await until("the streams end", () => streams.open.size === 0);
   copyFileSync(join(fleet.authority("global"), "ca.crt"), file);
-}, 90_000);
+});
 
 test("streams outlast the minute of their signature, and end when their token expires", async () => {
   const host = fleet.host("iad-2");
@@ -172,4 +168,4 @@ test("streams outlast the minute of their signature, and end when their token ex
   await fleet.skip({ seconds: 601 });
   expect(await streams.outlasting()).toEqual([]);
   expect(signed.open.size).toBe(1);
-}, 90_000);
+});

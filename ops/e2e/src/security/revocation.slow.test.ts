@@ -18,7 +18,7 @@ let before: string;
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 3 });
   before = await checkpointOf(fleet);
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -106,7 +106,7 @@ test("a person's certificate ends with its tokens and theirs, and a replaced tok
   );
   expect(accepted).toEqual([false, false, false, true]);
   await expect(asAlice("token", "list", "--region", "iad")).rejects.toThrow("its certificate was revoked");
-}, 90_000);
+});
 
 test("a token of two lines is refused, and not shown", async () => {
   const env = { ...fleet.env, PATINA_TOKEN: "secret\nsecret" };
@@ -202,7 +202,7 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
         .includes("was revoked") === true,
   );
   await lost.kill();
-}, 240_000);
+});
 
 test("`fleet remove` shuts a running worker out, and its name then gets another key", async () => {
   const lost = await fleet.add("iad");
@@ -223,7 +223,7 @@ test("`fleet remove` shuts a running worker out, and its name then gets another 
   await outputOf(fleet.patina("fleet", "add", "iad", lost.name, "--address", lost.address, "--out", file));
   const { files } = JSON.parse(readFileSync(file, "utf8")) as { files: { path: string; text: string }[] };
   expect(files.find(({ path }) => path.endsWith("member.key"))?.text).toEqual(expect.not.stringContaining(before));
-}, 120_000);
+});
 
 test("regions refuse a revoked router, and a rebuilt index keeps the revocations", async () => {
   const [router, lost] = [fleet.host("global-1"), fleet.host("global-2")];
@@ -237,4 +237,4 @@ test("regions refuse a revoked router, and a rebuilt index keeps the revocations
   );
   await outputOf(fleet.patina("global", "rebuild"));
   expect(await outputOf(fleet.patina("revoke", "list", "--global"))).toContain(`host:global/${node}`);
-}, 180_000);
+});

@@ -42,7 +42,7 @@ beforeAll(async () => {
     const rows = Array.from({ length: 5000 }, (_, i) => ({ id: `m${from + i}`, app: "a", address: `${from + i}` }));
     await host.client.request("/v1/tables/machines/rows", { method: "PUT", body: rows });
   }
-}, 120_000);
+});
 
 afterAll(async () => fleet.stop());
 

@@ -29,20 +29,16 @@ interface Shown {
 const shown = async (file: string): Promise<Shown> =>
   JSON.parse((await tls("show", file, "-o", "json")).stdout) as Shown;
 
-test(
-  "a member's certificate expires with its authority at the latest, and the command says so",
-  { timeout: 60_000 },
-  async () => {
-    const { status, stderr } = await issue("--days", "365");
-    const [authority] = (await shown(join(ca, "ca.crt"))).certificates;
-    const [member] = (await shown(memberPathsIn(out).cert)).certificates;
-    expect([status, member?.valid_until]).toEqual([0, authority?.valid_until]);
-    expect(stderr).toContain(`valid only until ${member?.valid_until.slice(0, 10)}`);
-    expect((await issue("--days", "7", "--renew")).stderr).not.toContain("valid only until");
-  },
-);
+test("a member's certificate expires with its authority at the latest, and the command says so", async () => {
+  const { status, stderr } = await issue("--days", "365");
+  const [authority] = (await shown(join(ca, "ca.crt"))).certificates;
+  const [member] = (await shown(memberPathsIn(out).cert)).certificates;
+  expect([status, member?.valid_until]).toEqual([0, authority?.valid_until]);
+  expect(stderr).toContain(`valid only until ${member?.valid_until.slice(0, 10)}`);
+  expect((await issue("--days", "7", "--renew")).stderr).not.toContain("valid only until");
+});
 
-test("an expired authority issues no certificates", { timeout: 60_000 }, async () => {
+test("an expired authority issues no certificates", async () => {
   const untilMs = systemNow().wallMs - DAY_MS;
   const expired = await createAuthority("ams", { fromMs: untilMs - DAY_MS, untilMs }, newNodeId());
   writeFileSync(join(ca, "ca.crt"), expired.certificate);
@@ -52,13 +48,13 @@ test("an expired authority issues no certificates", { timeout: 60_000 }, async (
   expect(stderr).toMatch(/the CA expired[^]*--replace/);
 });
 
-test("a directory without data is not taken for a new node", { timeout: 60_000 }, async () => {
+test("a directory without data is not taken for a new node", async () => {
   const { status, stderr } = await issue("--node-dir", join(dir, "typo"));
   expect([status, existsSync(out)]).toEqual([2, false]);
   expect(stderr).toContain("no agent has ever run there");
 });
 
-test("a damaged certificate is named, and is not reported as an internal error", { timeout: 60_000 }, async () => {
+test("a damaged certificate is named, and is not reported as an internal error", async () => {
   await issue();
   const { cert } = memberPathsIn(out);
   writeFileSync(cert, readFileSync(cert, "utf8").replace(/MI.{30}/, "MI"));
@@ -69,21 +65,17 @@ test("a damaged certificate is named, and is not reported as an internal error",
   }
 });
 
-test(
-  "an authority whose key is lost can be replaced, and stays trusted only if its certificate is still there",
-  { timeout: 60_000 },
-  async () => {
-    const [crt, key] = [join(ca, "ca.crt"), join(ca, "ca.key")];
-    rmSync(key);
-    expect((await issue()).stderr).toMatch(/ca.key is missing[^]*--replace/);
-    const [old] = (await shown(crt)).certificates;
-    const { status, stderr } = await tls("ca", ca, "--cluster", "ams", "--replace");
-    expect([status, stderr.includes("trusts the old CA too")]).toEqual([0, true]);
-    expect((await shown(crt)).certificates[1]?.fingerprint).toBe(old?.fingerprint);
-    expect((await issue()).status).toBe(0);
-    renameSync(crt, `${crt}.lost`);
-    const anew = await tls("ca", ca, "--cluster", "ams", "--replace");
-    expect([anew.status, anew.stderr.includes("trusts the old CA too")]).toEqual([0, false]);
-    expect((await shown(crt)).certificates).toHaveLength(1);
-  },
-);
+test("an authority whose key is lost can be replaced, and stays trusted only if its certificate is still there", async () => {
+  const [crt, key] = [join(ca, "ca.crt"), join(ca, "ca.key")];
+  rmSync(key);
+  expect((await issue()).stderr).toMatch(/ca.key is missing[^]*--replace/);
+  const [old] = (await shown(crt)).certificates;
+  const { status, stderr } = await tls("ca", ca, "--cluster", "ams", "--replace");
+  expect([status, stderr.includes("trusts the old CA too")]).toEqual([0, true]);
+  expect((await shown(crt)).certificates[1]?.fingerprint).toBe(old?.fingerprint);
+  expect((await issue()).status).toBe(0);
+  renameSync(crt, `${crt}.lost`);
+  const anew = await tls("ca", ca, "--cluster", "ams", "--replace");
+  expect([anew.status, anew.stderr.includes("trusts the old CA too")]).toEqual([0, false]);
+  expect((await shown(crt)).certificates).toHaveLength(1);
+});

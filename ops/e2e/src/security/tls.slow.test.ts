@@ -17,7 +17,7 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 3 }, NO_CREDENTIALS);
   agents = fleet.hosts("iad");
   authority = fleet.authority("iad");
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -56,7 +56,7 @@ async function whole(): Promise<void> {
   }
 }
 
-describe("patina tls", { timeout: 60_000 }, () => {
+describe("patina tls", () => {
   test("creates an authority once, and replaces it only with --replace, after which members trust both", async () => {
     const dir = join(fleet.dir, "made");
     await tls("ca", dir, "--cluster", "ams");
@@ -128,7 +128,7 @@ describe("patina tls", { timeout: 60_000 }, () => {
   });
 });
 
-describe("in a running fleet", { timeout: 120_000 }, () => {
+describe("in a running fleet", () => {
   test("no region trusts the authority of another region or of the global tier", async () => {
     const fingerprints = await Promise.all(
       ["iad", "global"].map(async (cluster) => (await shown(join(fleet.authority(cluster), "ca.crt")))[0]),
@@ -276,7 +276,7 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
   });
 });
 
-describe("an agent with invalid security settings", { timeout: 60_000 }, () => {
+describe("an agent with invalid security settings", () => {
   async function start(change: (toml: string) => string): Promise<{ status: number; stderr: string }> {
     const path = join(fleet.dir, "wrong.toml");
     const toml = readFileSync(agent(0).config, "utf8");

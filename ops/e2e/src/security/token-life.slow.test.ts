@@ -21,7 +21,7 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 2 });
   [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
   await fleet.addSigner(first);
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const idOf = (token: string): string => /[0-9a-f]{16}/.exec(token)?.[0] ?? "";

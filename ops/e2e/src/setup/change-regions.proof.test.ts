@@ -13,7 +13,7 @@ beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 3, syd: 1 }, machines: 4, spawnSetup: true });
   await fleet.machines.spread("web", 996, [fleet.host("iad-3")]);
   await outputOf(fleet.provision("list"));
-}, 180_000);
+});
 afterAll(async () => fleet.stop());
 
 /** These interfaces list all regions. The kit still counts a worker that has moved as one of iad, and cannot make tokens there. */

@@ -27,12 +27,12 @@ beforeAll(async () => {
   await until("a peer knows the checkpoint", async () => {
     return (await fleet.client("iad-2").request<{ notes: unknown[] }>("/v1/checkpoint-notes")).notes.length > 0;
   });
-}, 60_000);
+});
 
 afterAll(async () => {
   rmSync(home, { recursive: true });
   await fleet.stop();
-}, 60_000);
+});
 
 /** Checks the configuration of a new member with one change. */
 async function check(
@@ -61,7 +61,7 @@ async function check(
   };
 }
 
-test("a good configuration has no problems, and a missing file is one", { timeout: 30_000 }, async () => {
+test("a good configuration has no problems, and a missing file is one", async () => {
   expect(await check(() => undefined)).toEqual({ status: 0, problems: [] });
   expect((await runPatina(["check", join(home, "none.toml")])).status).toBe(78);
 });
@@ -152,7 +152,7 @@ const BROKEN: readonly (readonly [string, (config: Config) => void | Promise<voi
   ],
 ];
 
-test.each(BROKEN)("%s is named", { timeout: 30_000 }, async (_what, change, expected) => {
+test.each(BROKEN)("%s is named", async (_what, change, expected) => {
   const { status, problems } = await check(change);
   expect(status).toBe(78);
   expect(
@@ -162,7 +162,7 @@ test.each(BROKEN)("%s is named", { timeout: 30_000 }, async (_what, change, expe
   expect(problems.length).toBeLessThan(3);
 });
 
-test("all problems are reported at once", { timeout: 30_000 }, async () => {
+test("all problems are reported at once", async () => {
   const { problems } = await check((config) => {
     config.gossip["sseds"] = [];
     config.checkpoint["store"] = "file:///nowhere/at/all";

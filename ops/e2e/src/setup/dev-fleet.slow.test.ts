@@ -34,7 +34,7 @@ const resolve = async (app: string) =>
 beforeAll(async () => {
   fleet = await DevFleet.start(dir, 300, { PATINA__CHECKPOINT__SCHEDULE: "off" });
   for (const region of ["iad", "fra", "syd"]) await client(region, 0).transact([insert(`m-${region}`, "web")]);
-}, 150_000);
+});
 
 afterAll(async () => {
   await fleet.stop();
@@ -232,7 +232,7 @@ describe("the guide's examples run as printed", () => {
   }
 });
 
-describe("restoring a region from a checkpoint", { timeout: 90_000 }, () => {
+describe("restoring a region from a checkpoint", () => {
   test("after the loss of all data directories gives the same digest and a new generation", async () => {
     await equal("iad");
     const [before] = await digestsOf("iad", agents("iad"));

@@ -10,7 +10,6 @@ import { outputOf, PATINA, runPatina, type Started, startProgram, until } from "
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 const WITHIN_MS = 120_000;
-const LONG = { timeout: 240_000 };
 const PORTS = 40;
 const IAD = ["--region", "iad"];
 
@@ -35,13 +34,13 @@ async function start(): Promise<void> {
 beforeAll(async () => {
   port = await freePorts(PORTS);
   await start();
-}, LONG.timeout);
+});
 afterAll(async () => {
   await dev.stop("SIGTERM");
   rmSync(dir, { recursive: true });
-}, LONG.timeout);
+});
 
-test("deleted rows of the sample stay deleted at the next start", LONG, async () => {
+test("deleted rows of the sample stay deleted at the next start", async () => {
   const iad = new PatinaClient(must(readFleet(file).regions["iad"]?.[0], "an agent").api);
   const ids = async () => (await iad.query("SELECT id FROM machines WHERE worker = 'iad-1' ORDER BY id")).rows;
   const [deleted, ...kept] = await ids();
@@ -54,7 +53,7 @@ test("deleted rows of the sample stay deleted at the next start", LONG, async ()
   expect(await ids()).toEqual(kept);
 });
 
-test("`status` and `verify` no longer miss a removed worker that the fleet's file lists", LONG, async () => {
+test("`status` and `verify` no longer miss a removed worker that the fleet's file lists", async () => {
   const control = new PatinaClient(must(readFleet(file).control, "the supervisor"));
   await control.request("/agents/iad-3/stop", { method: "POST" });
   expect((await patina("status")).stdout).toContain("iad-3 does not answer");

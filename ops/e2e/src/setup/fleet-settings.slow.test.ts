@@ -6,7 +6,6 @@ import { FleetDir, readEnvironmentFile } from "@patina/provisioning";
 import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
-const SLOW = { timeout: 120_000 };
 const SECRET = 'a$b"c\\d #e';
 
 let dir: string;
@@ -26,7 +25,7 @@ async function expectRefused(line: string, text: string): Promise<void> {
   expect(await patina(line)).toMatchObject({ status: 2, stderr: expect.stringContaining(text) });
 }
 
-test("a fleet is standalone until its first router, which shares the worker's host", SLOW, async () => {
+test("a fleet is standalone until its first router, which shares the worker's host", async () => {
   await outputOf(patina("fleet init iad --standalone"));
   expect((await add("iad", "worker")).config).toContain("standalone = true");
   await expectRefused("region add fra", "Add routers first");
@@ -50,14 +49,14 @@ test("a fleet is standalone until its first router, which shares the worker's ho
   expect(await outputOf(patina("fleet list"))).toMatch(/router +https:\S+:8081[^]*worker +https:\S+:8080/);
 });
 
-test("a second region is refused after the only router was removed again", SLOW, async () => {
+test("a second region is refused after the only router was removed again", async () => {
   await outputOf(patina("fleet init iad --standalone"));
   await add("global", "router");
   expect((await patina("fleet remove global router --keep-valid")).stderr).toContain("no routers now");
   await expectRefused("region add fra", "needs routers");
 });
 
-test("a host gets the fleet's settings, and keeps its own", SLOW, async () => {
+test("a host gets the fleet's settings, and keeps its own", async () => {
   const env = join(dir, "etc/iad.env");
   const variables = (): unknown => readEnvironmentFile(readFileSync(env), env).variables;
   const joinHost = async (...more: string[]): Promise<CommandResult> =>
@@ -80,7 +79,7 @@ test("a host gets the fleet's settings, and keeps its own", SLOW, async () => {
   expect([read("etc/iad.env"), read("etc/iad.register.env")]).toEqual(["SECRET=own\n", 'REGISTER_FLAGS="--consul"\n']);
 });
 
-test("bad settings create no fleet", SLOW, async () => {
+test("bad settings create no fleet", async () => {
   await expectRefused("fleet init iad fra --standalone", "exactly one region");
   await expectRefused("fleet init iad --dns 70000", "must be a port");
   await expectRefused("fleet init iad --dns 8081", "need that port");
@@ -91,7 +90,7 @@ test("bad settings create no fleet", SLOW, async () => {
   expect(existsSync(join(dir, "fleet"))).toBe(false);
 });
 
-test("a key flag alone updates an existing fleet, or says why it does not", SLOW, async () => {
+test("a key flag alone updates an existing fleet, or says why it does not", async () => {
   const keys = new FleetDir(join(dir, "fleet")).keys;
   await expectRefused("fleet init --encrypt", "the region is missing");
   await outputOf(patina("fleet init iad"));
@@ -111,7 +110,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", SLOW
   expect(keys.readCurrent()).toEqual(key);
 });
 
-test("setting a store prints the command that tests it", SLOW, async () => {
+test("setting a store prints the command that tests it", async () => {
   const store = `file://${dir}/store`;
   for (const command of ["fleet init iad", "fleet init"])
     expect((await patina(command, "--checkpoints", store)).stderr).toContain(`patina checkpoint doctor '${store}'`);

@@ -8,7 +8,7 @@ import { startQuietFleet } from "../testing/fleets.js";
 import { generationAt } from "../testing/restores.js";
 import { checkpointOf } from "../testing/undoing.js";
 
-const options = { ...skipBecause(hasSystemd() ? "join would install units here" : undefined), timeout: 180_000 };
+const options = skipBecause(hasSystemd() ? "join would install units here" : undefined);
 
 test("it starts the agent again for a rollback, and stops it on a signal", options, async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { spawnSetup: true });

@@ -16,44 +16,40 @@ const patina = async (...args: readonly string[]): Promise<CommandResult> =>
 const places = ["--etc", join(dir, "etc"), "--data", join(dir, "data"), "--no-start"];
 const file = join(dir, "a.machine");
 
-test(
-  "a host gets its files, keeps its node, and its configuration is replaced until somebody changes it",
-  { timeout: 60_000 },
-  async () => {
-    expect((await patina("fleet", "init", "iad")).status).toBe(0);
-    expect(
-      (await patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--out", join(dir, "g"))).status,
-    ).toBe(0);
-    const add = async (): Promise<number> =>
-      (await patina("fleet", "add", "iad", "a", "--address", "127.0.0.1", "--out", file)).status;
-    expect(await add()).toBe(0);
-    expect(statSync(file).mode & 0o077).toBe(0);
-    const first = await patina("join", file, ...places, "--register", "--docker  --consul");
-    expect([first.status, first.stderr]).toEqual([0, expect.stringContaining("is good")]);
-    const config = join(dir, "etc/iad.toml");
-    expect(readFileSync(config, "utf8")).toContain('apis = [ "https://127.0.0.2:8080" ]');
-    expect(existsSync(join(dir, "etc/tls/routers/global.crt"))).toBe(true);
-    const certificate = readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8");
+test("a host gets its files, keeps its node, and its configuration is replaced until somebody changes it", async () => {
+  expect((await patina("fleet", "init", "iad")).status).toBe(0);
+  expect((await patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--out", join(dir, "g"))).status).toBe(
+    0,
+  );
+  const add = async (): Promise<number> =>
+    (await patina("fleet", "add", "iad", "a", "--address", "127.0.0.1", "--out", file)).status;
+  expect(await add()).toBe(0);
+  expect(statSync(file).mode & 0o077).toBe(0);
+  const first = await patina("join", file, ...places, "--register", "--docker  --consul");
+  expect([first.status, first.stderr]).toEqual([0, expect.stringContaining("is good")]);
+  const config = join(dir, "etc/iad.toml");
+  expect(readFileSync(config, "utf8")).toContain('apis = [ "https://127.0.0.2:8080" ]');
+  expect(existsSync(join(dir, "etc/tls/routers/global.crt"))).toBe(true);
+  const certificate = readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8");
 
-    expect(
-      (await patina("fleet", "add", "global", "h", "--address", "127.0.0.3", "--out", join(dir, "h"))).status,
-    ).toBe(0);
-    expect(await add()).toBe(0);
-    expect((await patina("join", file, ...places)).status).toBe(0);
-    expect(readFileSync(config, "utf8")).toContain("127.0.0.3");
-    expect(readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8")).toBe(certificate);
+  expect((await patina("fleet", "add", "global", "h", "--address", "127.0.0.3", "--out", join(dir, "h"))).status).toBe(
+    0,
+  );
+  expect(await add()).toBe(0);
+  expect((await patina("join", file, ...places)).status).toBe(0);
+  expect(readFileSync(config, "utf8")).toContain("127.0.0.3");
+  expect(readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8")).toBe(certificate);
 
-    appendFileSync(config, '[log]\nlevel = "debug"\n');
-    expect((await patina("fleet", "remove", "global", "h", "--keep-valid")).status).toBe(0);
-    expect(await add()).toBe(0);
-    const last = await patina("join", file, ...places);
-    expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);
-    expect(readFileSync(config, "utf8")).toMatch(/127\.0\.0\.3[^]*level = "debug"/);
-    expect(readFileSync(join(dir, "etc/iad.register.env"), "utf8")).toBe('REGISTER_FLAGS="--docker --consul"\n');
-  },
-);
+  appendFileSync(config, '[log]\nlevel = "debug"\n');
+  expect((await patina("fleet", "remove", "global", "h", "--keep-valid")).status).toBe(0);
+  expect(await add()).toBe(0);
+  const last = await patina("join", file, ...places);
+  expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);
+  expect(readFileSync(config, "utf8")).toMatch(/127\.0\.0\.3[^]*level = "debug"/);
+  expect(readFileSync(join(dir, "etc/iad.register.env"), "utf8")).toBe('REGISTER_FLAGS="--docker --consul"\n');
+});
 
-test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => {
+test("mistakes are named, and change nothing", async () => {
   const before = readFileSync(join(fleet, "fleet.json"), "utf8");
   const cases: readonly (readonly [readonly string[], number, string])[] = [
     [["fleet", "init", "IAD"], 2, "lower-case"],
@@ -76,7 +72,7 @@ test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => 
   expect(readFileSync(join(fleet, "fleet.json"), "utf8")).toBe(before);
 });
 
-test("local settings and the unit's environment count, and survive a join", { timeout: 60_000 }, async () => {
+test("local settings and the unit's environment count, and survive a join", async () => {
   const [own, etc] = [["--dir", join(dir, "own-fleet")], join(dir, "own-etc")];
   const router = join(dir, "router.machine");
   const joinRouter = async (): Promise<CommandResult> =>
@@ -131,7 +127,7 @@ test("a worker gets its drain, which no join restarts, and a registrar if it has
   expect(unitsOf("global", { isNew: false, registrar: "none" })).toHaveLength(1);
 });
 
-test("a region is added to a fleet that exists, and is forgotten again", { timeout: 60_000 }, async () => {
+test("a region is added to a fleet that exists, and is forgotten again", async () => {
   const own = ["--dir", join(dir, "growing")];
   const regions = (): unknown =>
     (JSON.parse(readFileSync(join(dir, "growing/fleet.json"), "utf8")) as { regions: unknown }).regions;

@@ -86,7 +86,7 @@ describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined :
     await fleet.machines.start([{ app: "web", worker: fleet.host("iad-1") }]);
     await until("web is resolved", async () => (await fleet.patina("apps", "resolve", "web")).status === 0, 30_000);
     await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
-  }, 120_000);
+  });
 
   afterAll(async () => fleet.stop());
 

@@ -15,7 +15,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 3 }, SCHEDULED, { spawnSetup: true });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -35,23 +35,19 @@ async function reported(host: Host, words: string, meanwhile?: () => Promise<voi
   expect(host.log()).toContain(words);
 }
 
-test(
-  "a store that agents do not share, a shared address and a silent seed are reported",
-  { timeout: 240_000 },
-  async () => {
-    const [first, second, third] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
-    expect(await first.readiness()).toEqual({ ready: true, reasons: [], version: expect.any(String) });
-    const nobody = `127.0.0.1:${await freePorts()}`;
-    third.configure({ "gossip.seeds": [first.gossip, second.gossip, nobody] });
-    for (const host of fleet.hosts())
-      await host.restart({ "checkpoint.store": pathToFileURL(join(host.disk, "store")).href });
-    await reported(third, `no answer from these seeds since this agent started: ${nobody}.`);
-    await reported(third, "all agents of a cluster need the same checkpoint.store");
-    await second.stop();
-    second.configure({ "gossip.advertise": first.gossip, "gossip.seeds": [third.gossip] });
-    second.launch();
-    // Answers go to the advertised address, so the second agent hears only those that call it as a seed. The first does at each start.
-    first.configure({ "gossip.seeds": [second.gossip, third.gossip] });
-    await reported(second, `advertises this agent's address ${first.gossip}`, async () => first.restart());
-  },
-);
+test("a store that agents do not share, a shared address and a silent seed are reported", async () => {
+  const [first, second, third] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
+  expect(await first.readiness()).toEqual({ ready: true, reasons: [], version: expect.any(String) });
+  const nobody = `127.0.0.1:${await freePorts()}`;
+  third.configure({ "gossip.seeds": [first.gossip, second.gossip, nobody] });
+  for (const host of fleet.hosts())
+    await host.restart({ "checkpoint.store": pathToFileURL(join(host.disk, "store")).href });
+  await reported(third, `no answer from these seeds since this agent started: ${nobody}.`);
+  await reported(third, "all agents of a cluster need the same checkpoint.store");
+  await second.stop();
+  second.configure({ "gossip.advertise": first.gossip, "gossip.seeds": [third.gossip] });
+  second.launch();
+  // Answers go to the advertised address, so the second agent hears only those that call it as a seed. The first does at each start.
+  first.configure({ "gossip.seeds": [second.gossip, third.gossip] });
+  await reported(second, `advertises this agent's address ${first.gossip}`, async () => first.restart());
+});

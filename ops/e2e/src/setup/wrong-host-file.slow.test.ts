@@ -7,8 +7,6 @@ import { type Fleet, type Host, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
-const SLOW = { timeout: 60_000 };
-
 let fleet: Fleet;
 let host: Host;
 beforeAll(async () => {
@@ -31,17 +29,17 @@ async function expectRefused(added: string, reason: string, edit = (config: stri
   expect(installed()).toEqual(before);
 }
 
-test("the file of another worker", SLOW, async () => {
+test("the file of another worker", async () => {
   await expectRefused("iad iad-2 --address localhost", "which is running");
 });
 
-test("a router that was added under another spelling of the worker's address", SLOW, async () => {
+test("a router that was added under another spelling of the worker's address", async () => {
   await expectRefused("global router --address 127.0.0.1", "exactly the same --address", (config) =>
     config.replace("0.0.0.0:7946", host.gossip),
   );
 });
 
-test("a DNS port that another program holds", SLOW, async () => {
+test("a DNS port that another program holds", async () => {
   const socket = createSocket("udp4").bind(0, "127.0.0.1");
   onTestFinished(() => void socket.close());
   await once(socket, "listening");

@@ -25,7 +25,7 @@ const CHECKPOINTED = ["m1 1", "m2 20", "m4 4"];
 let fleet: Fleet;
 beforeEach(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 1 });
-}, 120_000);
+});
 afterEach(async () => fleet.stop());
 
 function write(name: string, content: string | Buffer): string {
@@ -42,28 +42,24 @@ function unpack(release: string): Released & { readonly checkpoints: string } {
   return { ...released, checkpoints: `file://${fleet.dir}/released` };
 }
 
-test.each(RELEASES)(
-  "an agent restores from the store of %s, and writes on it",
-  { timeout: 120_000 },
-  async (release) => {
-    const { checkpoints } = unpack(release);
-    const host = fleet.host("iad-1");
-    await outputOf(
-      fleet.patina("checkpoint", "adopt", checkpoints, "--region", "iad", "--ca", `${fleet.authority("iad")}/ca.crt`),
-    );
-    await host.loseDisk();
-    host.configure({ ...SCHEDULED, "checkpoint.store": checkpoints, worker: "iad-9" });
-    await host.start();
-    expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);
-    await host.client.transact(["INSERT INTO machines (id, app, worker, cpus) VALUES ('m9', 'web', 'iad-9', 9)"]);
-    await untilCheckpointed(host);
-    await host.loseDisk();
-    await host.start();
-    expect(await agreedRows(fleet, ROWS)).toEqual([...CHECKPOINTED, "m9 9"]);
-  },
-);
+test.each(RELEASES)("an agent restores from the store of %s, and writes on it", async (release) => {
+  const { checkpoints } = unpack(release);
+  const host = fleet.host("iad-1");
+  await outputOf(
+    fleet.patina("checkpoint", "adopt", checkpoints, "--region", "iad", "--ca", `${fleet.authority("iad")}/ca.crt`),
+  );
+  await host.loseDisk();
+  host.configure({ ...SCHEDULED, "checkpoint.store": checkpoints, worker: "iad-9" });
+  await host.start();
+  expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);
+  await host.client.transact(["INSERT INTO machines (id, app, worker, cpus) VALUES ('m9', 'web', 'iad-9', 9)"]);
+  await untilCheckpointed(host);
+  await host.loseDisk();
+  await host.start();
+  expect(await agreedRows(fleet, ROWS)).toEqual([...CHECKPOINTED, "m9 9"]);
+});
 
-test.each(RELEASES)("the checkpoints and salvage files of %s", { timeout: 120_000 }, async (release) => {
+test.each(RELEASES)("the checkpoints and salvage files of %s", async (release) => {
   const { checkpoint, checkpoints, salvage, store } = unpack(release);
   const through = async (api: string, ...args: string[]) => {
     const listed = JSON.stringify({ checkpoints, regions: { iad: [{ name: "iad-1", api }] }, global: [] });

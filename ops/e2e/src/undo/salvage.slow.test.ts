@@ -9,7 +9,7 @@ import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.js";
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const put = async (n: number, id: string, cpus = 1) =>
@@ -36,7 +36,7 @@ function write(dir: string, name: string, text: string): string {
   return join(dir, name);
 }
 
-describe("salvaged rows", { timeout: 120_000 }, () => {
+describe("salvaged rows", () => {
   test("fail the status from the moment that their file appears, until they are replayed", async () => {
     const { nodeDir } = fleet.host("iad-2");
     write(nodeDir, "state.abandoned-1.ndjson", "");

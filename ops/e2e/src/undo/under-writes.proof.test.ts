@@ -32,7 +32,7 @@ beforeAll(async () => {
     "-o",
     "json",
   ];
-}, 180_000);
+});
 afterAll(async () => fleet.stop());
 
 async function deleteByMistake(): Promise<void> {
@@ -75,7 +75,7 @@ async function collectLateWorkers(signal: AbortSignal): Promise<Set<string>> {
   return everLate;
 }
 
-describe("10,000 deleted rows", { timeout: 180_000 }, () => {
+describe("10,000 deleted rows", () => {
   test("come back with one undo, while no good write is lost and no request fails", async () => {
     const missingByAnswer: (readonly string[])[] = [];
     const observer = await Observer.start(fleet, { onAnswer: (_, { missing }) => void missingByAnswer.push(missing) });

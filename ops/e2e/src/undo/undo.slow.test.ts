@@ -18,7 +18,7 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2, fra: 1 });
   shipped = (await fleet.client("iad-1").request<{ sql: string }>("/v1/schema")).sql;
   await applySchema(ODD + NOTES);
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 async function applySchema(more: string, ...flags: string[]): Promise<void> {
@@ -40,7 +40,7 @@ const machines = async (app: string) =>
 const run = async (to: string, ...flags: string[]) => fleet.patina("region", "undo", "iad", "--to", to, ...flags);
 const undo = async (to: string, ...flags: string[]) => outcomesOf(await run(to, "-o", "json", ...flags));
 
-describe("an undo", { timeout: 120_000 }, () => {
+describe("an undo", () => {
   test("shows the difference, writes it through the owners, and keeps what changed since it was shown", async () => {
     await Promise.all([put(1, "a", "a1"), put(2, "a", "a2"), put(2, "a", "a3"), put(1, "a", "a4")]);
     const id = await checkpointOf(fleet);
@@ -247,7 +247,7 @@ describe("an undo", { timeout: 120_000 }, () => {
 });
 
 // Last, since it skips time.
-test("an undo across moves that the region has forgotten is refused", { timeout: 120_000 }, async () => {
+test("an undo across moves that the region has forgotten is refused", async () => {
   await Promise.all([put(1, "f", "f1"), put(1, "g", "g1")]);
   const id = await checkpointOf(fleet);
   await outputOf(fleet.patina("move", "f1", "--to", "fra-1"));

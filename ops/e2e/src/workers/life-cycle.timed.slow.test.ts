@@ -12,7 +12,7 @@ let fleet: Fleet;
 
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 3, fra: 1 }, machines: 8 });
-}, 90_000);
+});
 
 afterAll(async () => fleet.stop());
 
@@ -58,7 +58,7 @@ async function untilGreen(): Promise<void> {
   await until(() => `status is green: ${said}`, isGreen, SOON_MS);
 }
 
-describe("a worker", { timeout: 150_000 }, () => {
+describe("a worker", () => {
   test("that is drained is in no list, not even for its own app, also after restarts and a rollback", async () => {
     const host = fleet.host("iad-2");
     await fleet.machines.spread("lone", 1, [host]);
@@ -213,7 +213,7 @@ test("a region is drained only with --force while apps run nowhere else, and its
   await patina("region", "resume", "iad");
   fleet.machines.revive(drained);
   await staysRight(["lone"]);
-}, 150_000);
+});
 
 test("a drain that no router confirms succeeds as in 0.3.0, and warns", async () => {
   await fleet.host("global-1").stop();
@@ -221,7 +221,7 @@ test("a drain that no router confirms succeeds as in 0.3.0, and warns", async ()
   expect([status, stderr]).toEqual([EXIT.ok, expect.stringContaining("no router has confirmed")]);
   await fleet.host("global-1").start();
   await patina("workers", "resume", "fra-1");
-}, 150_000);
+});
 
 test("a drain of a worker behind a cut reaches the others, and the wait names that worker", async () => {
   const host = fleet.host("iad-1");
@@ -236,7 +236,7 @@ test("a drain of a worker behind a cut reaches the others, and the wait names th
   await fleet.heal();
   await fleet.untilEqual("iad", SOON_MS);
   await patina("workers", "resume", "iad-1");
-}, 150_000);
+});
 
 test("a removed host stays out after a new one has taken its name, also over a rollback", async () => {
   const old = fleet.host("iad-2");
@@ -260,7 +260,7 @@ test("a removed host stays out after a new one has taken its name, also over a r
   await old.stop();
   await patina("region", "rollback", "iad", "--to", before);
   expect((await fleet.client("iad-1").query("SELECT id FROM machines WHERE worker = 'iad-2'")).rows).toEqual([]);
-}, 150_000);
+});
 
 test("a region's drain that finds no router fails as unreachable, so that a script tries it again", async () => {
   await fleet.killAgents("global");

@@ -8,20 +8,19 @@ import { eventsOf } from "../testing/events.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const IAD = ["--region", "iad"];
-const LONG = { timeout: 180_000 };
 const WITHIN_MS = 60_000;
 
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
   await fleet.addSigner(fleet.host("iad-1"));
-}, 120_000);
+});
 afterAll(async () => fleet.stop());
 
 const planFor = async (...given: readonly string[]): Promise<string> =>
   (await fleet.patina("workers", "remove", ...given, ...IAD, "--revoke", "--force", "--dry-run")).stderr;
 
-test("the plan warns of an app whose machines are all on the hosts to remove", LONG, async () => {
+test("the plan warns of an app whose machines are all on the hosts to remove", async () => {
   const hosts = fleet.hosts("iad");
   await fleet.machines.spread("pair", 2, hosts);
   await fleet.untilEqual("iad");
@@ -33,7 +32,7 @@ test("the plan warns of an app whose machines are all on the hosts to remove", L
   for (const { name, client } of hosts) await client.transact([["DELETE FROM machines WHERE worker = ?", [name]]]);
 });
 
-test("an address or a node id ends a worker as its name does", LONG, async () => {
+test("an address or a node id ends a worker as its name does", async () => {
   const [host, client] = [fleet.host("iad-2"), fleet.client("iad-1")];
   await fleet.machines.spread("web", 3, [host]);
   await fleet.untilEqual("iad");
@@ -53,7 +52,7 @@ test("an address or a node id ends a worker as its name does", LONG, async () =>
   expect(await outputOf(fleet.patina("fleet", "list"))).not.toContain("iad-2");
 });
 
-test("the event of a join token has its maker's account and reason", LONG, async () => {
+test("the event of a join token has its maker's account and reason", async () => {
   // A signer that is slow to answer records a token only at its first use.
   const issued = async (): Promise<unknown> => {
     await joinToken(fleet, "--reason", "autoscaling");

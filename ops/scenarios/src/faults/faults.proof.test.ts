@@ -11,7 +11,7 @@ const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
 const faults = async (...args: string[]) => runCommand(process.execPath, [MAIN, "faults", ...args]);
 
 describe("a region under random faults", needsRealNetwork(), () => {
-  test("keeps every acknowledged write, and returns after it was lost", { timeout: 300_000 }, async () => {
+  test("keeps every acknowledged write, and returns after it was lost", async () => {
     const { status, stdout, stderr } = await faults("--seed", "6", "--minutes", "0.4");
     expect(stdout + stderr).toContain("seed 6: ok");
     expect(status).toBe(0);

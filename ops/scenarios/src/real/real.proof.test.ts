@@ -30,13 +30,13 @@ function processesWith(words: string): number {
 }
 
 describe("real agents", needsRealNetwork(), () => {
-  test.each(["crash", "one-way-cut", "full-disk"])("pass the scenario %s", { timeout: 120_000 }, async (name) => {
+  test.each(["crash", "one-way-cut", "full-disk"])("pass the scenario %s", async (name) => {
     const { status, stdout } = await play(name, "--short");
     expect(stdout).toContain("ok: members alive");
     expect(status).toBe(0);
   });
 
-  test("end with all their files when the scenario is interrupted", { timeout: 60_000 }, async () => {
+  test("end with all their files when the scenario is interrupted", async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-")); // Other tests have sandboxes too.
     onTestFinished(() => rmSync(dir, { recursive: true }));
     const env = { ...process.env, TMPDIR: dir };

@@ -14,7 +14,7 @@ export function testSeeds(from: number, last: number): void {
   describe("healed clusters converge without breaking a rule", () => {
     const groups = Math.ceil((last + 1 - from) / SEEDS_PER_TEST);
     const firsts = Array.from({ length: groups }, (_, group) => from + group * SEEDS_PER_TEST);
-    test.each(firsts)("seeds from %i", { timeout: 300_000 }, (first) => {
+    test.each(firsts)("seeds from %i", (first) => {
       for (let seed = first; seed < first + SEEDS_PER_TEST && seed <= last; seed++) {
         const result = runSeed(seed);
         tally.add(result.paths);

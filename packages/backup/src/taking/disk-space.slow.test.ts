@@ -30,7 +30,7 @@ function leaveRoom(mebibytes: number): void {
 
 test(
   "a base fits where the pages in use fit, however large the file and its log are",
-  { ...skipBecause(isMounted ? undefined : "file systems cannot be mounted here"), timeout: 60_000 },
+  skipBecause(isMounted ? undefined : "file systems cannot be mounted here"),
   async () => {
     const member = await region.start();
     const ids = Array.from({ length: ROWS }, (_, n) => `row-${String(n).padStart(2, "0")}`);

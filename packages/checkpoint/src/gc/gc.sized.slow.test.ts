@@ -43,7 +43,7 @@ describe("an upload that reuses objects being deleted", () => {
         await expectCleanAfter(world, 3);
       }
     }
-  }, 60_000);
+  });
 
   test("publishes an intact checkpoint between any two requests of a mark or a sweep", async () => {
     const requests: string[] = [];
@@ -67,7 +67,7 @@ describe("an upload that reuses objects being deleted", () => {
         await expectCleanAfter(world, 3);
       }
     }
-  }, 60_000);
+  });
 
   test("gives up after half the grace period", async () => {
     const { world } = await World.withOld();
@@ -107,7 +107,7 @@ test("a run killed at any request leaves intact checkpoints, and no garbage for 
       await expectCleanAfter(world, 2);
     }
   }
-}, 60_000);
+});
 
 test("an upload killed at any request leaves no garbage for long", async () => {
   for (let at = 1; at < 12; at++) {

@@ -78,7 +78,7 @@ async function killAt(deletion: number, directory: string): Promise<boolean> {
   return signal === "SIGKILL";
 }
 
-test("a killed run leaves intact checkpoints, and the next run finishes its work", { timeout: 120_000 }, async () => {
+test("a killed run leaves intact checkpoints, and the next run finishes its work", async () => {
   let killed = 0;
   for (let deletion = 1; killed === Math.ceil((deletion - 1) / 2); deletion += 2) {
     const directory = join(dir, `store-${deletion}`);

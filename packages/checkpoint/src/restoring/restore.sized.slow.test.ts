@@ -166,7 +166,7 @@ describe("an interrupted restore", () => {
 });
 
 describe("a restore killed at any step", () => {
-  test("leaves the old state or the new one, and finishes when run again", { timeout: 120_000 }, async () => {
+  test("leaves the old state or the new one, and finishes when run again", async () => {
     const states: string[] = [];
     const skipped = sized(7, 0); // The quick run begins at the last step before the switch.
     for (let step = 1 + skipped; ; step++) {

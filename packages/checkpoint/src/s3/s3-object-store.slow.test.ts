@@ -16,7 +16,7 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
   beforeAll(async () => {
     ceph = await startCephServer();
     proxy = await startFaultProxy(ceph.endpoint);
-  }, 180_000);
+  });
   afterAll(async () => {
     await proxy.stop();
     await ceph.stop();
@@ -44,7 +44,7 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
       test(name, async () => run(openObjectStore(await ceph.newStoreUrl(), { wallMs: Date.now })));
     }
 
-    test("lists more than one page of objects", { timeout: 60_000 }, async () => {
+    test("lists more than one page of objects", async () => {
       const store = openObjectStore(await ceph.newStoreUrl());
       const keys = Array.from({ length: 1050 }, (_, i) => `many/${String(i).padStart(5, "0")}`);
       await Promise.all(keys.map((key) => store.putIfAbsent(key, x)));

@@ -68,7 +68,7 @@ async function take(seed: number, { at, moment }: Kill, takenAtMs: number): Prom
   });
 }
 
-test("every published checkpoint is intact, whenever its process was killed", { timeout: 300_000 }, async () => {
+test("every published checkpoint is intact, whenever its process was killed", async () => {
   const rng = new Rng(11);
   const objects = new FileObjectStore(join(home, "objects"));
   const images = [1, 2, 3];

@@ -46,66 +46,58 @@ function put(database: ReplicatedDatabase, n: number): string {
   }
 }
 
-test(
-  "a stuck reader cannot grow the log beyond its limit, and writes resume when it is gone",
-  { timeout: 30_000 },
-  async () => {
-    const database = open();
-    const maintenance = new Built(path, { walLongBytes: WAL_MAX / 4 });
-    const reader = new Database(path, { readonly: true });
-    try {
-      put(database, 0);
-      reader.exec("BEGIN");
-      reader.prepare("SELECT count(*) FROM t").get();
-      let written = 0;
-      while (put(database, ++written) === "ok") expect(written).toBeLessThan(1000);
-      expect(put(database, written)).toBe("store-busy");
-      expect(() => database.apply([])).toThrow(expect.objectContaining({ code: "store-busy" }));
-      expect(walBytes()).toBeLessThan(WAL_MAX + 10 * WRITE_BYTES);
-      reader.exec("COMMIT");
-      await vi.waitFor(() => expect(put(database, written)).toBe("ok"), { timeout: 20_000 });
-      expect(walBytes()).toBeLessThan(WAL_MAX);
-      expect(database.read("SELECT count(*) FROM t")).toEqual([[7n]]);
-    } finally {
-      reader.close();
-      await maintenance.close();
-      database.close();
-    }
-  },
-);
+test("a stuck reader cannot grow the log beyond its limit, and writes resume when it is gone", async () => {
+  const database = open();
+  const maintenance = new Built(path, { walLongBytes: WAL_MAX / 4 });
+  const reader = new Database(path, { readonly: true });
+  try {
+    put(database, 0);
+    reader.exec("BEGIN");
+    reader.prepare("SELECT count(*) FROM t").get();
+    let written = 0;
+    while (put(database, ++written) === "ok") expect(written).toBeLessThan(1000);
+    expect(put(database, written)).toBe("store-busy");
+    expect(() => database.apply([])).toThrow(expect.objectContaining({ code: "store-busy" }));
+    expect(walBytes()).toBeLessThan(WAL_MAX + 10 * WRITE_BYTES);
+    reader.exec("COMMIT");
+    await vi.waitFor(() => expect(put(database, written)).toBe("ok"), { timeout: 20_000 });
+    expect(walBytes()).toBeLessThan(WAL_MAX);
+    expect(database.read("SELECT count(*) FROM t")).toEqual([[7n]]);
+  } finally {
+    reader.close();
+    await maintenance.close();
+    database.close();
+  }
+});
 
-test(
-  "during constant writes the log starts over again and again, while writers are paused",
-  { timeout: 60_000 },
-  async () => {
-    const own = join(dir, "flooded.db");
-    const database = open(own);
-    let [holds, isHeld, written] = [0, false, 0];
-    const holdWrites = async (during: () => Promise<unknown>): Promise<void> => {
-      [holds, isHeld] = [holds + 1, true];
-      await during().finally(() => (isHeld = false));
-    };
-    const maintenance = new Built(own, { walLongBytes: 8 << 20, holdWrites });
-    // The log's header gets new salts each time that it starts over. Its size would depend on how long each round has taken.
-    const [log, salts, seen] = [openSync(`${own}-wal`, "r"), Buffer.alloc(8), new Set<string>()];
-    try {
-      while (holds < 4 || isHeld) {
-        if (!isHeld) {
-          expect(put(database, ++written)).toBe("ok");
-          seen.add(salts.toString("hex", 0, readSync(log, salts, 0, 8, 16)));
-        }
-        await new Promise((resolve) => setImmediate(resolve));
+test("during constant writes the log starts over again and again, while writers are paused", async () => {
+  const own = join(dir, "flooded.db");
+  const database = open(own);
+  let [holds, isHeld, written] = [0, false, 0];
+  const holdWrites = async (during: () => Promise<unknown>): Promise<void> => {
+    [holds, isHeld] = [holds + 1, true];
+    await during().finally(() => (isHeld = false));
+  };
+  const maintenance = new Built(own, { walLongBytes: 8 << 20, holdWrites });
+  // The log's header gets new salts each time that it starts over. Its size would depend on how long each round has taken.
+  const [log, salts, seen] = [openSync(`${own}-wal`, "r"), Buffer.alloc(8), new Set<string>()];
+  try {
+    while (holds < 4 || isHeld) {
+      if (!isHeld) {
+        expect(put(database, ++written)).toBe("ok");
+        seen.add(salts.toString("hex", 0, readSync(log, salts, 0, 8, 16)));
       }
-      expect(seen.size).toBeGreaterThanOrEqual(4);
-    } finally {
-      closeSync(log);
-      await maintenance.close();
-      database.close();
+      await new Promise((resolve) => setImmediate(resolve));
     }
-  },
-);
+    expect(seen.size).toBeGreaterThanOrEqual(4);
+  } finally {
+    closeSync(log);
+    await maintenance.close();
+    database.close();
+  }
+});
 
-test("a single write-back makes the log start over, though writes go on meanwhile", { timeout: 60_000 }, async () => {
+test("a single write-back makes the log start over, though writes go on meanwhile", async () => {
   const own = join(dir, "steady.db");
   const database = open(own);
   let [isHeld, written, passSecond] = [false, 0, (): void => undefined];
@@ -138,7 +130,7 @@ test("a single write-back makes the log start over, though writes go on meanwhil
   }
 });
 
-test("a long log is cut once writes have stopped for a minute", { timeout: 60_000 }, async () => {
+test("a long log is cut once writes have stopped for a minute", async () => {
   const own = join(dir, "quiet.db");
   const database = open(own);
   const rows = Array.from({ length: 3 }, (_, i) => ({
@@ -182,7 +174,7 @@ test("a thread that dies fails its callers, and another one starts", async () =>
   expect(await outcome()).toBe("not-ready");
 });
 
-test("repeated integrity checks do not keep the log from being written back", { timeout: 60_000 }, async () => {
+test("repeated integrity checks do not keep the log from being written back", async () => {
   const own = join(dir, "scrubbed.db");
   const database = open(own);
   const rows = Array.from({ length: 5000 }, (_, i) => ({

@@ -121,7 +121,7 @@ function record({ path }: Running): Record<string, unknown> {
   return JSON.parse(readFileSync(join(path, must(name, "a record")), "utf8")) as Record<string, unknown>;
 }
 
-describe("a main thread that is blocked", { timeout: 60_000 }, () => {
+describe("a main thread that is blocked", () => {
   test("for a while: the node stays a member, and no member suspects it", async () => {
     const address = await freeAddress();
     const a = await start("a", address);

@@ -104,7 +104,7 @@ test("the copy that started first reports itself as replaced until the other one
 
   await later.stop();
   await eventually(() => expect(first.events).toContainEqual({ kind: "outlived", boot: later.boot }));
-}, 60_000);
+});
 
 test("of three machines with one certificate, only the last one to start accepts writes", async () => {
   const [first, second] = [await start(3, 1), await start(3, 2)];
@@ -117,4 +117,4 @@ test("of three machines with one certificate, only the last one to start accepts
 
   await last.stop();
   await eventually(() => expect(second.events).toContainEqual({ kind: "outlived", boot: last.boot }));
-}, 60_000);
+});

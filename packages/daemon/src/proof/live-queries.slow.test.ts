@@ -32,7 +32,7 @@ function follow(
   };
 }
 
-test.each(Array.from({ length: SCHEMAS }, (_, i) => 1_000_000 + i))("seed %i", { timeout: 240_000 }, async (seed) => {
+test.each(Array.from({ length: SCHEMAS }, (_, i) => 1_000_000 + i))("seed %i", async (seed) => {
   const rng = new Rng(seed);
   const schema = new RandomTables(rng);
   const queries = new RandomQueries(rng, schema);

@@ -39,4 +39,4 @@ test(`a new agent gets the remaining rows of ${ROWS} written in bulk, and no del
   await vi.waitFor(() => expect(Math.max(...remembered())).toBe(0), { timeout: 40_000, interval: 100 });
   await region.start(2);
   await expectEverywhere(region, left);
-}, 120_000);
+});

@@ -20,7 +20,7 @@ beforeEach(async () => {
   await expectEverywhere(region, ["after the copy", "before"]);
   await region.stop(VICTIM);
   region.putDiskBack(VICTIM);
-}, 60_000);
+});
 afterEach(async () => region.close());
 
 test.each(["run on", "restart, and come later"])(
@@ -34,7 +34,6 @@ test.each(["run on", "restart, and come later"])(
     await expectEverywhere(region, ["before", "after the copy", ...twenty]);
     expect(victim.events.map(({ kind }) => kind)).toContain("renewed");
   },
-  90_000,
 );
 
 test("an agent on an old disk without peers accepts writes after a while, reports it, and loses none of them", async () => {
@@ -46,4 +45,4 @@ test("an agent on an old disk without peers accepts writes after a while, report
   await expectEverywhere(region, ["before", "after the copy", ...twenty]);
   // The next comparison with a peer confirms the database.
   await vi.waitFor(() => expect(victim.driver.agent.isUnconfirmed).toBe(false), { timeout: 30_000 });
-}, 90_000);
+});

@@ -138,7 +138,6 @@ const DECODERS: readonly Decoder[] = [
 describe(`${CASES} damaged inputs`, () => {
   test.each(DECODERS)(
     "$name throws only documented errors, and keeps no more than it was given",
-    { timeout: 60_000 },
     ({ valid, decode }) => {
       const rng = new Rng(11);
       let refused = 0;
@@ -157,40 +156,36 @@ describe(`${CASES} damaged inputs`, () => {
     },
   );
 
-  test(
-    "a store applies readable changes exactly, and quarantines the others without any effect",
-    { timeout: 120_000 },
-    () => {
-      const path = scratch.newPath();
-      const database = openTestDatabase(path, 2, SCHEMA);
-      const [oracle, twin, rng] = [new Oracle(), new Twin(SCHEMA), new Rng(12)];
-      const counts = { applied: 0, quarantined: 0 };
-      for (let version = 1; version <= CASES / 5; version++) {
-        const valid = must(rng.pick(changes), "a change");
-        const hlc = valid.hlc + BigInt(version);
-        const body = rng.chance(0.1) ? randomBytes(40, rng) : mutateBytes(valid.body, rng);
-        const change = { ...valid, version, hlc, body };
-        const before = [twin.rowsText((sql) => database.read(sql)), database.digest()];
-        const { quarantined, applied } = database.apply([change]);
-        expect([applied, database.holdings().get(valid.origin)]).toEqual([1, { head: version, gaps: Ranges.empty }]);
-        if (quarantined.length > 0) {
-          counts.quarantined++;
-          expect(quarantined).toEqual([{ change, reason: expect.any(String) }]);
-          expect([twin.rowsText((sql) => database.read(sql)), database.digest()]).toEqual(before);
-          expect(database.comparableDigest()).toBeUndefined();
-        } else {
-          counts.applied++;
-          for (const row of oracle.apply(change)) if (twin.has(row)) twin.set(row);
-          expect(twin.rowsText((sql) => database.read(sql))).toBe(twin.rowsText());
-        }
+  test("a store applies readable changes exactly, and quarantines the others without any effect", () => {
+    const path = scratch.newPath();
+    const database = openTestDatabase(path, 2, SCHEMA);
+    const [oracle, twin, rng] = [new Oracle(), new Twin(SCHEMA), new Rng(12)];
+    const counts = { applied: 0, quarantined: 0 };
+    for (let version = 1; version <= CASES / 5; version++) {
+      const valid = must(rng.pick(changes), "a change");
+      const hlc = valid.hlc + BigInt(version);
+      const body = rng.chance(0.1) ? randomBytes(40, rng) : mutateBytes(valid.body, rng);
+      const change = { ...valid, version, hlc, body };
+      const before = [twin.rowsText((sql) => database.read(sql)), database.digest()];
+      const { quarantined, applied } = database.apply([change]);
+      expect([applied, database.holdings().get(valid.origin)]).toEqual([1, { head: version, gaps: Ranges.empty }]);
+      if (quarantined.length > 0) {
+        counts.quarantined++;
+        expect(quarantined).toEqual([{ change, reason: expect.any(String) }]);
+        expect([twin.rowsText((sql) => database.read(sql)), database.digest()]).toEqual(before);
+        expect(database.comparableDigest()).toBeUndefined();
+      } else {
+        counts.applied++;
+        for (const row of oracle.apply(change)) if (twin.has(row)) twin.set(row);
+        expect(twin.rowsText((sql) => database.read(sql))).toBe(twin.rowsText());
       }
-      expect(database.quarantinedCount()).toBe(counts.quarantined);
-      expect(Math.min(counts.applied, counts.quarantined)).toBeGreaterThan(50);
-      database.close();
-      expect(scrubbed(path)).toBe("");
-      process.stdout.write(`decoders: ${JSON.stringify(counts)}\n`);
-    },
-  );
+    }
+    expect(database.quarantinedCount()).toBe(counts.quarantined);
+    expect(Math.min(counts.applied, counts.quarantined)).toBeGreaterThan(50);
+    database.close();
+    expect(scrubbed(path)).toBe("");
+    process.stdout.write(`decoders: ${JSON.stringify(counts)}\n`);
+  });
 });
 
 /** Other bytes for the same state. If they were accepted, two members would have one row with two hashes. */

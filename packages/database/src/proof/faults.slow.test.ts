@@ -168,28 +168,24 @@ describe("a damaged file", () => {
     expectRecovered(path, ["w0", "w119"]);
   });
 
-  test(
-    "fails as store-failed, fails a check, or still has all rows right, whichever page is damaged",
-    { timeout: 60_000 },
-    () => {
-      const found = { failed: 0, checked: 0, harmless: 0 };
-      const rng = new Rng(3);
-      const bytes = readFileSync(good);
-      for (let at = 0; at < bytes.length; at += PAGE) {
-        for (let flip = 0; flip < FLIPS; flip++) {
-          const path = scratch.newPath();
-          const damaged = Buffer.from(bytes);
-          // Half of the damages are near the page's head, where its structure is.
-          for (let i = 0; i < 8; i++) damaged[at + rng.below(flip % 2 === 0 ? 64 : PAGE)] = rng.below(256);
-          writeFileSync(path, damaged);
-          found[verdict(path, expected)]++;
-          for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
-        }
+  test("fails as store-failed, fails a check, or still has all rows right, whichever page is damaged", () => {
+    const found = { failed: 0, checked: 0, harmless: 0 };
+    const rng = new Rng(3);
+    const bytes = readFileSync(good);
+    for (let at = 0; at < bytes.length; at += PAGE) {
+      for (let flip = 0; flip < FLIPS; flip++) {
+        const path = scratch.newPath();
+        const damaged = Buffer.from(bytes);
+        // Half of the damages are near the page's head, where its structure is.
+        for (let i = 0; i < 8; i++) damaged[at + rng.below(flip % 2 === 0 ? 64 : PAGE)] = rng.below(256);
+        writeFileSync(path, damaged);
+        found[verdict(path, expected)]++;
+        for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
       }
-      expect(Math.min(found.failed, found.checked, found.harmless)).toBeGreaterThan(0);
-      process.stdout.write(`faults: damaged pages: ${JSON.stringify(found)}\n`);
-    },
-  );
+    }
+    expect(Math.min(found.failed, found.checked, found.harmless)).toBeGreaterThan(0);
+    process.stdout.write(`faults: damaged pages: ${JSON.stringify(found)}\n`);
+  });
 });
 
 /** The rows that users see, and the holdings. */

@@ -23,4 +23,4 @@ test("a lone caller may have all waiting queries, and its oldest is answered ear
   await expect(wait("greedy")).rejects.toThrow("queries are waiting");
   for (const gone of clients) gone.abort();
   await Promise.all([modest, ...others]);
-}, 60_000);
+});

@@ -103,7 +103,7 @@ describe("a worker", () => {
     expect(await findAll("far", "FAR.fra", "far.all")).toEqual(Array(3).fill("10.0.1.2"));
     expect(await findAll("web", "iad")).toEqual(["10.9.0.1", "NOERROR"]);
     expect(await findAll("nobody", "web.fra", "web.mars", "nobody.iad", "asleep")).toEqual(Array(5).fill("SERVFAIL"));
-  }, 30_000);
+  });
 
   test("gives SERVFAIL when too many questions wait, and goes on with its own region", async () => {
     const worker = await fleet().atWorker({ waitingMax: 0 });

@@ -63,7 +63,7 @@ test("silent connections keep no valid login out, and a caller with all connecti
   await expect(logIn(agent, { password: greedy })).rejects.toThrow("its share of the connections");
   const other = await logIn(agent, { password: await newToken() });
   expect((await other.query("SELECT 1 AS one")).rowCount).toBe(1);
-}, 60_000);
+});
 
 test("an agent with a certificate offers TLS, and a failed handshake ends only its connection", async () => {
   const agent = await start({ isEnforced: true, sections: withToken });

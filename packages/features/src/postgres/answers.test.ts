@@ -46,7 +46,7 @@ describe("beside PostgreSQL", skipBecause(hasPostgres ? undefined : "not install
   beforeAll(async () => {
     real = await startPostgres();
     return real.stop;
-  }, 120_000);
+  });
 
   beforeAll(async () => {
     agent = await startAgent(FLEET_SCHEMA);
@@ -54,7 +54,7 @@ describe("beside PostgreSQL", skipBecause(hasPostgres ? undefined : "not install
     for (const rows of FLEET_ROWS) await agent.write(rows);
     listener = new pg.Client({ host: "127.0.0.1", port: agent.port, user: "anyone" });
     await listener.connect();
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await listener.end();

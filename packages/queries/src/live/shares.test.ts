@@ -44,20 +44,16 @@ test.each([
   ["queries", { queriesMax: 4 }],
   ["rows", { rowsTotalMax: 4 }],
   ["bytes", { bytesTotalMax: 450_000 }],
-])(
-  "a lone caller may have all %s, and gives way until another has as many",
-  async (what, limits) => {
-    const host = hostWith(limits);
-    let queries = 0;
-    const open = async (share: string): Promise<LiveStream> =>
-      host.open("SELECT body FROM t WHERE id < ?", [BigInt(++queries)], { from: undefined, skipRows: false, share });
-    const greedy = [await open("greedy"), await open("greedy"), await open("greedy"), await open("greedy")];
-    await expect(open("greedy")).rejects.toMatchObject({ code: "too-many" });
-    await open("other");
-    await open("other");
-    for (const stream of greedy.slice(0, 2))
-      expect(await lastLineOf(stream)).toMatchObject({ code: "too-many", error: expect.stringContaining(what) });
-    for (const share of ["greedy", "other"]) await expect(open(share)).rejects.toMatchObject({ code: "too-many" });
-  },
-  60_000,
-);
+])("a lone caller may have all %s, and gives way until another has as many", async (what, limits) => {
+  const host = hostWith(limits);
+  let queries = 0;
+  const open = async (share: string): Promise<LiveStream> =>
+    host.open("SELECT body FROM t WHERE id < ?", [BigInt(++queries)], { from: undefined, skipRows: false, share });
+  const greedy = [await open("greedy"), await open("greedy"), await open("greedy"), await open("greedy")];
+  await expect(open("greedy")).rejects.toMatchObject({ code: "too-many" });
+  await open("other");
+  await open("other");
+  for (const stream of greedy.slice(0, 2))
+    expect(await lastLineOf(stream)).toMatchObject({ code: "too-many", error: expect.stringContaining(what) });
+  for (const share of ["greedy", "other"]) await expect(open(share)).rejects.toMatchObject({ code: "too-many" });
+});

@@ -133,7 +133,7 @@ test("a caller that waits for a dying process gets another one", needsLinux("/pr
   expect(await waiting).toEqual([[1, [1]]]);
 });
 
-test("large rows get batches of their own, since the length of a string is limited", { timeout: 30_000 }, async () => {
+test("large rows get batches of their own, since the length of a string is limited", async () => {
   const { batches } = await open().query("SELECT hex(zeroblob(1000000)) FROM t LIMIT 30", []);
   const lengths: number[] = [];
   for await (const lines of batches) lengths.push(lines.length);

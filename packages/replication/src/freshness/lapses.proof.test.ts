@@ -23,4 +23,4 @@ test("in a large cluster every member hears of a lapse, and forgets it after its
     net.run(afterMs);
     expect(hearing()).toBe(count);
   }
-}, 120_000);
+});

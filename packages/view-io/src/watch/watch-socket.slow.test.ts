@@ -59,7 +59,7 @@ test("watching an app again before the first watch has opened gives one stream, 
   await vi.waitFor(() => expect(watches.watchers).toBe(0), 20_000);
 });
 
-test("a client that sends invalid messages and does not read is disconnected", { timeout: 60_000 }, async () => {
+test("a client that sends invalid messages and does not read is disconnected", async () => {
   const inTime = { timeout: 20_000 };
   send(watch("web"));
   await vi.waitFor(() => expect(watches.watchers).toBe(1), inTime);
@@ -85,21 +85,17 @@ test("a refusal has a remedy", async () => {
   await vi.waitFor(() => expect(received).toContainEqual({ app: "off", error }), 20_000);
 });
 
-test(
-  "a watch that gives way to another caller says so, and the socket's others go on",
-  { timeout: 60_000 },
-  async () => {
-    const inTime = { timeout: 20_000 };
-    for (const app of ["first", "web"]) region.place(app, [{ id: 1 }]);
-    send(watch("first"), watch("web"));
-    await vi.waitFor(() => expect(received).toHaveLength(2), inTime);
-    for (let open = 2; open < defaultWatchLimits.watchersMax; open++) await watches.open("web", undefined);
-    await watches.open("web", undefined, "other");
-    region.place("web", [{ id: 2 }]);
-    await vi.waitFor(() => expect(received).toHaveLength(4), inTime);
-    expect(received.slice(2)).toMatchObject([
-      { app: "first", error: { code: "too-many" } },
-      { app: "web", region: {} },
-    ]);
-  },
-);
+test("a watch that gives way to another caller says so, and the socket's others go on", async () => {
+  const inTime = { timeout: 20_000 };
+  for (const app of ["first", "web"]) region.place(app, [{ id: 1 }]);
+  send(watch("first"), watch("web"));
+  await vi.waitFor(() => expect(received).toHaveLength(2), inTime);
+  for (let open = 2; open < defaultWatchLimits.watchersMax; open++) await watches.open("web", undefined);
+  await watches.open("web", undefined, "other");
+  region.place("web", [{ id: 2 }]);
+  await vi.waitFor(() => expect(received).toHaveLength(4), inTime);
+  expect(received.slice(2)).toMatchObject([
+    { app: "first", error: { code: "too-many" } },
+    { app: "web", region: {} },
+  ]);
+});

@@ -33,7 +33,7 @@ test.each([
   expect(replayMoves(history.split(" · ")).problems).toEqual([]);
 });
 
-test.each(Object.entries(MOVE_SCOPES))("the first three steps of %s", { timeout: 120_000 }, (_, scope) => {
+test.each(Object.entries(MOVE_SCOPES))("the first three steps of %s", (_, scope) => {
   const explored = explore(exploredMoves({ ...scope, stepsMax: 3 }), { isOver: () => false });
   expect(explored).toMatchObject({ isWhole: true, findings: [] });
 });

@@ -13,7 +13,7 @@ export function testTierSeeds(from: number, count: number): void {
   const tally = new Tally(TIER_PATHS);
   describe("healed fleets become consistent without breaking a rule", () => {
     const firsts = Array.from({ length: count / SEEDS_PER_TEST }, (_, group) => from + group * SEEDS_PER_TEST);
-    test.each(firsts)("seeds from %i", { timeout: 300_000 }, (first) => {
+    test.each(firsts)("seeds from %i", (first) => {
       for (let seed = first; seed < first + SEEDS_PER_TEST; seed++) {
         const result = runTierSeed(seed);
         tally.add(result.paths);

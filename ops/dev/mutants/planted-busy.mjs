@@ -28,6 +28,6 @@ export const PLANTED_BUSY = [
     file: "packages/placement/src/merge.ts",
     from: "fields.every((it) => placed[it] === other[it])",
     to: "placed.region === other.region",
-    test: "ops/e2e/src/placement/direct-route.slow.test.ts",
+    test: "ops/e2e/src/placement/shortcuts.slow.test.ts",
   },
 ];

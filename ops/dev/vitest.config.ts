@@ -37,6 +37,12 @@ const LANES = {
   timed: { maxWorkers: 1, isolate: true },
 } satisfies Record<string, ProjectConfig>;
 
+const SANDBOXED: ProjectConfig = {
+  pool: sandboxPool,
+  isolate: true,
+  globalSetup: tiers.includes("proof") ? ["ops/dev/sandbox-setup.ts"] : [],
+};
+
 function laneOf(path: string): keyof typeof LANES {
   if (hasTrait(path, "cpu")) return "cpu";
   return hasTrait(path, "timed") || tierOf(path) === "proof" ? "timed" : "shared";
@@ -48,7 +54,7 @@ const projects = Object.entries(LANES).flatMap(([lane, settings], place): TestPr
     files.filter((path) => laneOf(path) === lane && hasTrait(path, "network") === isSandboxed);
   return [
     { ...common, name: lane, include: filesOf(false), pool: "forks" },
-    { ...common, name: `${lane}-network`, include: filesOf(true), pool: sandboxPool, isolate: true },
+    { ...common, name: `${lane}-network`, include: filesOf(true), ...SANDBOXED },
   ].map((test) => ({ root, cacheDir, test }));
 });
 

@@ -262,8 +262,9 @@ const HOUSE_RULES: readonly Held[] = [
     bad: [
       [TEST, `test.concurrent.fails("a", b);`],
       [TEST, `const a = b ? test : test.skip;`],
+      [TEST, `test.skipIf(a)("b", c);`],
     ],
-    good: [[TEST, `test.skipIf(a)("b", c);\niterator.skip(1);`]],
+    good: [[TEST, `test("b", needs("a"), c);\niterator.skip(1);`]],
   },
 ];
 

@@ -5,7 +5,8 @@ import { findInTree, lineOf, type Rule, textWithoutLiterals } from "./source.js"
 const FUNCTION_LINES_MAX = 70;
 /** Comments on lines of their own. They do not count, so that nobody shortens them to meet the limit. */
 const COMMENT_LINES = /^ *(\/\/.*|\/\*((?!\*\/)[^])*\*\/)\n/gm;
-const DISABLED_INDIRECTLY = /\b(test|it|describe|suite|bench)(\.\w+)*\.(fails\b|(only|skip|todo)\b(?!\())/g;
+const DISABLED_INDIRECTLY =
+  /\b(test|it|describe|suite|bench)(\.\w+)*\.((fails|skipIf|runIf)\b|(only|skip|todo)\b(?!\())/g;
 const EMPTY_NAMES = new Set(["util", "utils", "helper", "helpers", "common", "manager", "types", "misc", "shared"]);
 
 /** Oxlint limits the functions of all other files. It cannot exempt the body of a `describe`. */
@@ -29,11 +30,11 @@ export const filesOpenWithAComment: Rule = (source) => {
   return /^\/[/*]/.test(opening) ? [] : [{ line: 1, say: "open with a comment: what this is and why it exists" }];
 };
 
-/** Oxlint finds direct calls of modifiers such as `.skip`. It misses their use as values, and `.fails`. */
+/** Oxlint finds direct calls of modifiers such as `.skip`. It misses their use as values, `.fails`, and skips without a reason. */
 export const testsAreNotDisabledIndirectly: Rule = (source) =>
   [...textWithoutLiterals(source).matchAll(DISABLED_INDIRECTLY)].map((match) => ({
     line: lineOf(source, match.index),
-    say: `${match[0]}: run the test, or give it a skipIf`,
+    say: `${match[0]}: run the test, or skip it with needs or skipBecause`,
   }));
 
 /** A table is a constant whose value is an array or an object. Its comment stands on the line before it. */

@@ -14,7 +14,7 @@ import {
   withOptions,
 } from "@patina/client";
 import { authorizedFetch } from "@patina/api/client";
-import { buildRelease, type Fleet, hasRelease, type Host, LAST_RELEASE, until } from "@patina/testkit";
+import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { EXAMPLES, startExample, startExampleProxy } from "../testing/examples.js";
@@ -252,8 +252,8 @@ test("a followed app leaves a worker that is cut off from its region and its rou
   await until("the list has the new address", () => app.pick()?.host === "moved.test");
 });
 
-test.skipIf(!hasRelease(LAST_RELEASE))(
+test(
   "an agent of the last release gives the same routing",
-  { timeout: 600_000 },
+  { ...needsRelease(LAST_RELEASE), timeout: 600_000 },
   async () => expectRightRouting(await fleet.add("iad", { release: buildRelease(LAST_RELEASE) }), "earlier"),
 );

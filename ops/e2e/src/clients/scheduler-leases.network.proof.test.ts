@@ -1,12 +1,13 @@
 /** Schedulers' leases on a full disk, after a restore, and beside agents of the last release. */
+import { needsAll } from "@patina/base/testing";
 import { holdLease } from "@patina/client";
 import {
   buildRelease,
   type Fleet,
-  hasRelease,
   type Host,
   LAST_RELEASE,
   needsRealNetwork,
+  needsRelease,
   outputOf,
 } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -26,7 +27,7 @@ async function expectEverywhere(ids: readonly string[]): Promise<void> {
   for (const host of [own, peer, oldPeer, oldRouter]) await expectPassing(host, ["plain", ...ids]);
 }
 
-describe.skipIf(!hasRelease(LAST_RELEASE))("a scheduler's lease", needsRealNetwork(), () => {
+describe("a scheduler's lease", needsAll(needsRelease(LAST_RELEASE), needsRealNetwork()), () => {
   beforeAll(async () => {
     const release = buildRelease(LAST_RELEASE);
     fleet = await startQuietFleet({ global: 0, iad: 0 }, {}, { network: "real" });

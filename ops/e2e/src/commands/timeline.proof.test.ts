@@ -1,6 +1,6 @@
 /** One command tells what has changed, also through outages, a rollback and an upgrade. */
 import { API } from "@patina/contract";
-import { buildRelease, type Fleet, hasRelease, LAST_RELEASE, outputOf } from "@patina/testkit";
+import { buildRelease, type Fleet, LAST_RELEASE, needsRelease, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { eventsOf } from "../testing/events.js";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -43,9 +43,9 @@ test("it has a deploy, a drain, a worker that flaps and a lost region", LONG, as
   expect(stdout).toMatch(/rollback[^]*down worker iad-2/);
 });
 
-test.runIf(hasRelease(LAST_RELEASE))(
+test(
   "an outage that the last release recorded ends after the upgrade",
-  LONG,
+  { ...LONG, ...needsRelease(LAST_RELEASE) },
   async () => {
     const fleet = await startQuietFleet({ global: 1, iad: 3 }, {}, { release: buildRelease(LAST_RELEASE) });
     onTestFinished(async () => fleet.stop());

@@ -2,9 +2,8 @@
  * Fleets of the releases before the last are upgraded with all agents stopped, and keep their data. The upgrade from b09532c is in
  * `first-release.proof.test.ts`.
  */
-import { skipBecause } from "@patina/base/testing";
 import { API } from "@patina/contract";
-import { buildRelease, type Fleet, hasRelease, Observer, outputOf, runPatina } from "@patina/testkit";
+import { buildRelease, type Fleet, needsRelease, Observer, outputOf, runPatina } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { enrol } from "../testing/enrolling.js";
 import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
@@ -13,7 +12,7 @@ import { untilCheckpointed } from "../testing/restores.js";
 import { expectWayBack, upgradeAtOnce } from "../testing/upgrades.js";
 import { expectPassing, outOf } from "../testing/workers.js";
 
-const options = { ...skipBecause(hasRelease("b5eda3d") ? undefined : "no git history"), timeout: 600_000 };
+const options = { ...needsRelease("b5eda3d"), timeout: 600_000 };
 
 async function start(release: string, hosts: Readonly<Record<string, number>>): Promise<Fleet> {
   const fleet = await startQuietFleet(hosts, SCHEDULED, { release, madeBy: release });

@@ -2,14 +2,13 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
-import { skipBecause } from "@patina/base/testing";
 import {
   agentCommand,
   buildRelease,
   CHECKOUT,
   type Fleet,
-  hasRelease,
   type Host,
+  needsRelease,
   outputOf,
   runPatina,
   withSettings,
@@ -81,7 +80,7 @@ async function expectWritten({ written }: Rolling): Promise<void> {
 
 test(
   "no request fails and no write is lost, and today's agents restore the first release's checkpoint",
-  { ...skipBecause(hasRelease("b09532c") ? undefined : "no git history"), timeout: 900_000 },
+  { ...needsRelease("b09532c"), timeout: 900_000 },
   async () => {
     const first = buildRelease("b09532c");
     fleet = await startQuietFleet({ iad: 0 });

@@ -1,15 +1,14 @@
 /** Real agents of releases that are no longer supported, beside today's agents and today's command. */
 import { EXIT } from "@patina/base";
-import { skipBecause } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { factsOfFleet, judgeFleet } from "@patina/health";
-import { agentCommand, buildRelease, type Fleet, hasRelease, type Host, LAST_RELEASE, until } from "@patina/testkit";
+import { agentCommand, buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { listedPatina, startQuietFleet } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
 import { SOON } from "../testing/workers.js";
 
-const options = { ...skipBecause(hasRelease("b5eda3d") ? undefined : "no git history"), timeout: 600_000 };
+const options = { ...needsRelease("b5eda3d"), timeout: 600_000 };
 
 /** Commands that may use routes or fields which an old agent lacks. None of them may delete a row. */
 const COMMANDS = [

@@ -20,11 +20,11 @@ import {
   type CommandResult,
   cutPower,
   type Fleet,
-  hasRelease,
   type Host,
   killedAtRename,
   LAST_RELEASE,
   needsPowerCuts,
+  needsRelease,
   outputOf,
   PATINA,
   PowerDisk,
@@ -202,27 +202,31 @@ describe("a power cut", { ...needsPowerCuts(STRACE), timeout: 900_000 }, () => {
     });
   });
 
-  test("during the `join` of a renewal leaves a matching certificate and key, also for the last release", async () => {
-    const fleet = await loneWorker();
-    const host = fleet.host("iad-1");
-    await host.stop();
-    appendFileSync(host.config, "# `join` keeps an edited file, and so the kit's ports.\n");
-    const disk = diskOf(host, host.etc);
-    await outputOf(fleet.provision("renew", "--region", "iad", "--out", join(fleet.dir, "renewed")));
-    const renewal = patinaUntilRename(["join", join(fleet.dir, "renewed/iad/iad-1.machine"), ...joining(host)]);
-    const last = hasRelease(LAST_RELEASE) ? buildRelease(LAST_RELEASE) : undefined;
-    const seen = new Set<string>();
-    let startsWithLinks = 0;
-    await cutAtEachRename(disk, host.etc, renewal, async () => {
-      seen.add(await certificateIn(host.tlsDir));
-      if (!lstatSync(join(host.tlsDir, "member.key")).isSymbolicLink()) return;
-      startsWithLinks++;
-      if (last !== undefined) await host.downgrade(last);
-      await host.upgrade();
+  test(
+    "during the `join` of a renewal leaves a matching certificate and key, also for the last release",
+    needsRelease(LAST_RELEASE),
+    async () => {
+      const fleet = await loneWorker();
+      const host = fleet.host("iad-1");
       await host.stop();
-    });
-    expect([seen.size, startsWithLinks > 0, host.failures]).toEqual([2, true, []]);
-  });
+      appendFileSync(host.config, "# `join` keeps an edited file, and so the kit's ports.\n");
+      const disk = diskOf(host, host.etc);
+      await outputOf(fleet.provision("renew", "--region", "iad", "--out", join(fleet.dir, "renewed")));
+      const renewal = patinaUntilRename(["join", join(fleet.dir, "renewed/iad/iad-1.machine"), ...joining(host)]);
+      const last = buildRelease(LAST_RELEASE);
+      const seen = new Set<string>();
+      let startsWithLinks = 0;
+      await cutAtEachRename(disk, host.etc, renewal, async () => {
+        seen.add(await certificateIn(host.tlsDir));
+        if (!lstatSync(join(host.tlsDir, "member.key")).isSymbolicLink()) return;
+        startsWithLinks++;
+        await host.downgrade(last);
+        await host.upgrade();
+        await host.stop();
+      });
+      expect([seen.size, startsWithLinks > 0, host.failures]).toEqual([2, true, []]);
+    },
+  );
 
   test("after an enrolment, and during its renewals, leaves keys with which the agent starts", async () => {
     const fleet = await loneWorker();

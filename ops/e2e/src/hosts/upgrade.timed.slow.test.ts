@@ -1,10 +1,9 @@
 /** Real agents of the last release beside those of this checkout. CI runs this file for every commit. */
-import { skipBecause } from "@patina/base/testing";
-import { hasRelease, LAST_RELEASE } from "@patina/testkit";
+import { LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { test } from "vitest";
 import { expectUpgrade, expectWayBack } from "../testing/upgrades.js";
 
-const options = { ...skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history"), timeout: 600_000 };
+const options = { ...needsRelease(LAST_RELEASE), timeout: 600_000 };
 
 test(
   "a fleet of the last release upgrades host by host under requests, and restores from the checkpoints of both",

@@ -1,12 +1,13 @@
 /** Routers and workers of the last release resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
 import { persistentOpenMoves, moveMachine } from "@patina/operator";
-import { buildRelease, DEFAULT_APP, type Host, hasRelease, LAST_RELEASE, Observer } from "@patina/testkit";
+import { buildRelease, DEFAULT_APP, type Host, LAST_RELEASE, needsRelease, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
-test.skipIf(!hasRelease(LAST_RELEASE))(
+test(
   "every interface that a host has is right, whether its routers and regions run the last release or today's",
+  { ...needsRelease(LAST_RELEASE), timeout: 600_000 },
   async () => {
     const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
@@ -46,11 +47,11 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
     await router.upgrade();
     await expectAllRight();
   },
-  600_000,
 );
 
-test.skipIf(!hasRelease(LAST_RELEASE))(
+test(
   "a region that goes back to the last release, host by host, keeps publishing to today's router",
+  { ...needsRelease(LAST_RELEASE), timeout: 600_000 },
   async () => {
     const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { release, madeBy: release });
@@ -66,11 +67,11 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
     const { apps } = await fleet.client("global-1").request<{ apps: unknown[] }>("/v1/apps");
     expect(apps).toHaveLength(3);
   },
-  600_000,
 );
 
-test.skipIf(!hasRelease(LAST_RELEASE))(
+test(
   "a large app and its changes cross links with the last release at either end",
+  { ...needsRelease(LAST_RELEASE), timeout: 600_000 },
   async () => {
     const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
@@ -93,11 +94,11 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
     await router.upgrade();
     await expectAllRight();
   },
-  600_000,
 );
 
-test.skipIf(!hasRelease(LAST_RELEASE))(
+test(
   "a stale worker of either release gets its region's list from a router of either release",
+  { ...needsRelease(LAST_RELEASE), timeout: 600_000 },
   async () => {
     const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 0, iad: 0 });
@@ -126,5 +127,4 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
     await fleet.machines.spread(DEFAULT_APP, 1, peers);
     await untilBothList(3);
   },
-  600_000,
 );

@@ -1,7 +1,7 @@
 /** Stamps from the future reach no new host through the store, and a restore takes them out of a cluster that has them. */
 import { PatinaClient } from "@patina/api/client";
 import { EXIT, hlcToMs } from "@patina/base";
-import { agentCommand, buildRelease, Fleet, hasRelease, type Host, outputOf, succeeds, until } from "@patina/testkit";
+import { agentCommand, buildRelease, Fleet, type Host, needsRelease, outputOf, succeeds, until } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { untilConsistent } from "../testing/fleets.js";
 import { checkpointAt, expectFinding, salvageAt } from "../testing/restores.js";
@@ -66,8 +66,9 @@ test.each([2, YEAR_HOURS, -YEAR_HOURS])(
   },
 );
 
-test.skipIf(!hasRelease("84c443d")).each([2, YEAR_HOURS])(
+test.each([2, YEAR_HOURS])(
   "a region recovers from an earlier release that was %i hours ahead",
+  needsRelease("84c443d"),
   async (hours) => {
     const settings = () => ({ machine_owners: undefined });
     const release = buildRelease("84c443d");

@@ -1,6 +1,5 @@
 /** A new host learns its region's generation from a running member, so autoscaling does not depend on the store. */
-import { buildRelease, type Fleet, hasRelease, type Host, LAST_RELEASE, outputOf, until } from "@patina/testkit";
-import { skipBecause } from "@patina/base/testing";
+import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { checkpointAt, expectRows, generationAt } from "../testing/restores.js";
@@ -31,10 +30,8 @@ async function expectJoinsInSecondGeneration(store: "fails" | "hangs", release?:
 test("a new host joins a region that was rolled back, while the store hangs", async () =>
   expectJoinsInSecondGeneration("hangs"));
 
-test(
-  "a new host learns the generation from an agent of the last release",
-  skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history"),
-  async () => expectJoinsInSecondGeneration("fails", buildRelease(LAST_RELEASE)),
+test("a new host learns the generation from an agent of the last release", needsRelease(LAST_RELEASE), async () =>
+  expectJoinsInSecondGeneration("fails", buildRelease(LAST_RELEASE)),
 );
 
 test("a new host waits for a seed, and leaves the ended generation of one that missed a rollback", async () => {

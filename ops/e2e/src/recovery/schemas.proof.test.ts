@@ -3,7 +3,7 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { API } from "@patina/contract";
-import { buildRelease, type Fleet, hasRelease, type Host, outputOf, until } from "@patina/testkit";
+import { buildRelease, type Fleet, type Host, needsRelease, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { expectFinding, untilCheckpointed } from "../testing/restores.js";
@@ -89,13 +89,13 @@ describe("a rebuilt index", () => {
     await untilConsistent(fleet);
   });
 
-  test.skipIf(!hasRelease("00e4f0f2"))("keeps the tables of a router of 0.4.0", async () => {
+  test("keeps the tables of a router of 0.4.0", needsRelease("00e4f0f2"), async () => {
     const { fleet, router } = await fleetWithDomains(buildRelease("00e4f0f2"));
     await outputOf(fleet.patina(...REBUILD));
     expect([await domainsAt(router), unplannedExits(router)]).toEqual([["a"], []]);
   });
 
-  test.skipIf(!hasRelease("00e4f0f2"))("that 0.4.0 wrote without a table's rows opens, and they return", async () => {
+  test("that 0.4.0 wrote without a table's rows opens, and they return", needsRelease("00e4f0f2"), async () => {
     const release = buildRelease("00e4f0f2");
     const { fleet, router } = await fleetWithDomains(release);
     const { id } = await router.client.call(API.createCheckpoint);
@@ -112,8 +112,9 @@ describe("a rebuilt index", () => {
   });
 });
 
-test.skipIf(!hasRelease("00e4f0f2"))(
+test(
   "the plan names agents of 0.4.0 that would not start with the restored schema",
+  needsRelease("00e4f0f2"),
   async () => {
     const fleet = await startQuietFleet({ iad: 1 });
     onTestFinished(async () => fleet.stop());

@@ -1,10 +1,10 @@
 /** Moves with a real S3 server, and with the files and the command of 84c443d, which knows no moves. */
 import { appendFileSync, copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { needs, skipBecause } from "@patina/base/testing";
+import { needs } from "@patina/base/testing";
 import { CEPH_PROGRAMS, startCephServer } from "@patina/checkpoint/testing";
 import { openObjectStore } from "@patina/checkpoint";
-import { buildRelease, hasRelease, outputOf, patinaIn, runCommand, runPatina, until } from "@patina/testkit";
+import { buildRelease, needsRelease, outputOf, patinaIn, runCommand, runPatina, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
@@ -86,7 +86,7 @@ test(
 
 test(
   "the directory and encrypted store of 84c443d move after the upgrade, and that release then refuses the former store",
-  { ...skipBecause(hasRelease("84c443d") ? undefined : "no git history"), timeout: 600_000 },
+  { ...needsRelease("84c443d"), timeout: 600_000 },
   async () => {
     const release = buildRelease("84c443d");
     const fleet = await startQuietFleet({ iad: 2 }, {}, { release, madeBy: release });

@@ -1,13 +1,23 @@
 /** Machine files, tokens and certificates of the release b5eda3d keep working, and can be revoked after an upgrade. */
 import { join } from "node:path";
-import { buildRelease, hasRelease, type Host, outputOf, patinaIn, runCommand, succeeds, until } from "@patina/testkit";
+import {
+  buildRelease,
+  type Host,
+  needsRelease,
+  outputOf,
+  patinaIn,
+  runCommand,
+  succeeds,
+  until,
+} from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { clientPair, clientWith, headerFor, isAccepted } from "../testing/listeners.js";
 import { upgradeAtOnce } from "../testing/upgrades.js";
 
-test.skipIf(!hasRelease("b5eda3d"))(
+test(
   "credentials of b5eda3d last through an upgrade, and can then be revoked",
+  { ...needsRelease("b5eda3d"), timeout: 600_000 },
   async () => {
     const release = buildRelease("b5eda3d");
     const fleet = await startQuietFleet({ iad: 0 }, {}, { madeBy: release });
@@ -42,5 +52,4 @@ test.skipIf(!hasRelease("b5eda3d"))(
     await lost.untilAccepted(second, false, false);
     for (const host of [first, second]) expect(await kept.areAccepted(host)).toBe("true,true");
   },
-  600_000,
 );

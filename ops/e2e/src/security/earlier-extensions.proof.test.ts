@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { expiryOf } from "@patina/security";
-import { buildRelease, hasRelease, type Host, outputOf, runPatina } from "@patina/testkit";
+import { buildRelease, type Host, needsRelease, outputOf, runPatina } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { isAccepted, memberPair } from "../testing/listeners.js";
@@ -14,8 +14,9 @@ const IAD = ["--region", "iad"];
 const yearsLeft = (host: Host): number =>
   Math.round((expiryOf(new X509Certificate(memberPair(host).certificate)) - Date.now()) / (365 * 86_400_000));
 
-test.skipIf(!hasRelease("84c443d"))(
+test(
   "certificates of 84c443d are renewed for ten years, and its tokens can be extended unless it has revoked them",
+  { ...needsRelease("84c443d"), timeout: 600_000 },
   async () => {
     const release = buildRelease("84c443d");
     const fleet = await startQuietFleet({ iad: 2 }, {}, { release, madeBy: release });
@@ -42,5 +43,4 @@ test.skipIf(!hasRelease("84c443d"))(
       await expect.poll(answers, SOON).toEqual([true, false, false]);
     }
   },
-  600_000,
 );

@@ -1,12 +1,12 @@
 /** Follows the first steps as printed, on bare hosts with the built Debian package. Only the bucket's URL is replaced. The fleet then meets faults. */
 import { execFileSync } from "node:child_process";
-import { needs } from "@patina/base/testing";
+import { needs, needsAll } from "@patina/base/testing";
 import { needsSystemdHosts, Runbook } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { DebianSite, presentPackage, SETTLES_WITHIN_MS } from "../testing/debian-site.js";
 import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
 
-const NEEDS = [needs("minio", "dpkg-shlibdeps"), needsSystemdHosts()].find(({ skip }) => skip);
+const NEEDS = needsAll(needs("minio", "dpkg-shlibdeps"), needsSystemdHosts());
 /** With the command that builds the package, these make twelve. */
 const COMMANDS_MAX = 11;
 /** The secret has the characters that an environment file must escape. */

@@ -1,15 +1,11 @@
 /** Under real systemd, a worker comes back by itself after a late start of its agent, and after the package is installed again. */
 import { execFileSync } from "node:child_process";
-import { needs, skipBecause } from "@patina/base/testing";
-import { CHECKOUT, hasRelease, needsSystemdHosts, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
+import { needs, needsAll } from "@patina/base/testing";
+import { CHECKOUT, needsRelease, needsSystemdHosts, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
 const RELEASED = "00e4f0f2";
-const NEEDS = [
-  needs("git"),
-  skipBecause(hasRelease(RELEASED) ? undefined : `not in the history: ${RELEASED}`),
-  needsSystemdHosts(),
-].find(({ skip }) => skip);
+const NEEDS = needsAll(needs("git"), needsRelease(RELEASED), needsSystemdHosts());
 /** The first run downloads Debian. */
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 const WITHIN_MS = 60_000;

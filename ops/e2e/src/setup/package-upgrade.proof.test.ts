@@ -1,14 +1,10 @@
 /** Fleets that were set up with a released Debian package and a shared directory are upgraded, and then reconfigured. */
-import { needs, skipBecause } from "@patina/base/testing";
-import { hasRelease, LAST_RELEASE, manualBlocks, needsSystemdHosts, type Release } from "@patina/testkit";
+import { needs, needsAll } from "@patina/base/testing";
+import { LAST_RELEASE, manualBlocks, needsRelease, needsSystemdHosts, type Release } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "../testing/debian-site.js";
 
-const NEEDS = [
-  needs("git", "dpkg-shlibdeps"),
-  skipBecause(hasRelease(LAST_RELEASE) ? undefined : `not in the history: ${LAST_RELEASE}`),
-  needsSystemdHosts(),
-].find(({ skip }) => skip);
+const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsSystemdHosts());
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 /** Running agents can move to this directory, because their units may always write there. */
 const MOUNT_NEXT_STORE = "mount --mkdir --bind /mnt/shared/next /var/lib/patina-checkpoints";

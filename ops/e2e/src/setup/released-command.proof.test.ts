@@ -1,12 +1,11 @@
 /** Today's command ends with the status of each released command, and prints all its JSON fields. */
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { skipBecause } from "@patina/base/testing";
 import {
   buildRelease,
   type Fleet,
-  hasRelease,
   LAST_RELEASE,
+  needsRelease,
   outputOf,
   PATINA,
   patinaIn,
@@ -78,7 +77,7 @@ function fieldsIn(value: unknown, path = ""): string[] {
   return Object.entries(value).flatMap(([key, inner]) => [`${path}.${key}`, ...fieldsIn(inner, `${path}.${key}`)]);
 }
 
-describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined : "no git history"), () => {
+describe("scripts keep working", needsRelease("b09532c"), () => {
   let fleet: Fleet;
 
   beforeAll(async () => {

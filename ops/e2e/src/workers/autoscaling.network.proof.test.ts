@@ -4,10 +4,10 @@ import {
   buildRelease,
   expectWithin,
   Fleet,
-  hasRelease,
   type Host,
   LAST_RELEASE,
   needsRealNetwork,
+  needsRelease,
   Observer,
   outputOf,
   until,
@@ -131,8 +131,9 @@ describe("an autoscaling group", { ...needsRealNetwork(), timeout: 1_200_000 }, 
     await expectPassing(router, idsOn(fleet, ...fleet.workers));
   });
 
-  test.skipIf(!hasRelease(LAST_RELEASE))(
+  test(
     "is upgraded host by host, with a drain, a removal and a reused name under way",
+    needsRelease(LAST_RELEASE),
     async () => {
       const fleet = await start({ global: 1, iad: 5 }, buildRelease(LAST_RELEASE));
       const [first, second, drained, removed, reused] = [1, 2, 3, 4, 5].map((n) => fleet.host(`iad-${n}`)) as [

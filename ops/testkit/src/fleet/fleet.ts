@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { PatinaClient } from "@patina/api/client";
+import type { PatinaClient } from "@patina/api/client";
 import { assert, must } from "@patina/base";
 import type { FleetNetwork } from "../fleet-network.js";
 import { ConditionsFile } from "../loopback/conditions-file.js";
@@ -13,10 +13,10 @@ import type { Packets } from "../network/drops.js";
 import type { NameServer } from "../network/name-server.js";
 import { RealNetwork } from "../network/real-network.js";
 import { untilEqual, untilJoined, untilNamed } from "../processes/agreement.js";
-import { type CommandResult, type Environment, outputOf, QUICK_START, runCommand } from "../processes/commands.js";
+import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.js";
 import { CHECKOUT, patinaIn } from "../processes/programs.js";
 import { isEarlyRelease } from "../processes/releases.js";
-import { succeeds, until } from "../until.js";
+import { until } from "../until.js";
 import { type Duration, GLOBAL, Host, msOf } from "./host.js";
 import { actAsOperator, forgetAgent } from "./identity.js";
 import { Machines } from "./machines.js";
@@ -24,14 +24,13 @@ import type { FleetOptions, HostOptions } from "./options.js";
 import { Provisioning } from "./provisioning.js";
 import { S3Store } from "./s3-store.js";
 import { SetupCommands } from "./setup-commands.js";
+import { createToken } from "./tokens.js";
 
 export const DEFAULT_APP = "web";
 const DEFAULT_HOSTS = { global: 2, iad: 3, fra: 2 };
 const DEFAULT_MACHINES = 40;
 /** As many agents as two cores start in time. */
 const STARTS_AT_ONCE = 10;
-/** Outlasts the weeks that tests skip. */
-const TOKEN_SECONDS = 365 * 86_400;
 /** The readers of a killed agent may still close their files. */
 const REMOVE_RETRIES_MAX = 5;
 
@@ -200,27 +199,7 @@ export class Fleet {
 
   /** Creates a token, and waits until the running agents of its cluster accept it. */
   async token(cluster: string, right: "read" | "write" | "operate"): Promise<string> {
-    const hosts = this.#running(cluster);
-    const body = { right, expires_in_seconds: TOKEN_SECONDS };
-    const { client } = must(hosts[0], `a running agent of ${cluster}`);
-    const signing = [
-      "token",
-      "create",
-      "--right",
-      right,
-      "--expires",
-      "365d",
-      ...(cluster === GLOBAL ? ["--global"] : ["--region", cluster]),
-    ];
-    const token =
-      right === "operate"
-        ? (await outputOf(this.patina(...signing))).trim()
-        : (await client.request<{ token: string }>("/v1/tokens", { method: "POST", body })).token;
-    for (const { name, api } of hosts) {
-      const bearer = new PatinaClient(api, { sign: async () => `Bearer ${token}` });
-      await until(`${name} accepts a new token`, async () => succeeds(bearer.request("/v1/members")));
-    }
-    return token;
+    return createToken(cluster, right, this.#running(cluster), this.patina);
   }
 
   /** Sets a new host up, and does not start its agent. Every second host of a cluster has a host name. */

@@ -1,6 +1,7 @@
 /** `npm run proof`, for the checkout in the current directory. */
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import { commitsSince, currentCommit, isDirty } from "./commits.js";
 import { entriesOf, type Entry, hasPassed, oldestFirst, select } from "./entries.js";
 import { loadPlantedBugs } from "./planted-bug.js";
@@ -74,7 +75,7 @@ async function run(due: readonly Entry[], entries: readonly Entry[], order: Orde
   if (isDirty(currentCommit(root))) say("The checkout has uncommitted changes, so the results count for no commit.");
   for (const name of withheldVariables())
     say(`The proofs do not get ${name}. To vary a test, use \`npm test -- PATH\`.`);
-  const endMs = performance.now() + order.minutes * 60_000;
+  const endMs = monotonicMs() + order.minutes * 60_000;
   setTimeout(() => stop.abort(), order.minutes * 60_000).unref();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => stop.abort());
   const { signal } = stop;
@@ -83,7 +84,7 @@ async function run(due: readonly Entry[], entries: readonly Entry[], order: Orde
   try {
     for (const entry of due) {
       if (signal.aborted) break;
-      if (runner.fits(entry, (endMs - performance.now()) / 1000)) verdicts.set(entry.name, await runner.run(entry));
+      if (runner.fits(entry, (endMs - monotonicMs()) / 1000)) verdicts.set(entry.name, await runner.run(entry));
       else say(`${entry.name}\n  not started: it needs more time than is left`);
     }
   } finally {

@@ -1,7 +1,7 @@
 /** Runs entries one at a time, and records each result at once, so that the next run continues where this one stops. */
-import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
+import { monotonicMs, newSeed, systemNow } from "@patina/system";
 import { BugCopy } from "./bug-copy.js";
 import { asDirty, currentCommit, isDirty } from "./commits.js";
 import { baselineOf, type Entry, fitsInto, hasPassed } from "./entries.js";
@@ -12,7 +12,7 @@ import { judgeBug, judgeProof, type TestReport, type Verdict } from "./verdicts.
 
 const LOGS = "node_modules/.cache/proofs";
 /** Above the seeds that tests always use, and with room for a range within 31 bits. */
-const NEW_SEEDS = { min: 100_000, max: 2_000_000_000 } as const;
+const NEW_SEEDS = { first: 100_000, count: 2_000_000_000 } as const;
 const ERROR_CHARACTERS_MAX = 300;
 
 export interface RunnerOptions {
@@ -61,7 +61,7 @@ export class Runner {
   }
 
   async #runProof(entry: Entry): Promise<Verdict> {
-    const { root, seed = randomInt(NEW_SEEDS.min, NEW_SEEDS.max) } = this.#options;
+    const { root, seed = NEW_SEEDS.first + (newSeed() % NEW_SEEDS.count) } = this.#options;
     const seeded = { ...entry, env: { ...entry.env, PATINA_TEST_SEED: String(seed) } };
     return this.#record(entry, ` (--seed ${seed})`, async () => judgeProof(await this.#test(seeded, root)));
   }
@@ -98,18 +98,22 @@ export class Runner {
   /** `repeatWith` names the options that repeat this run. */
   async #record({ name }: Entry, repeatWith: string, work: () => Promise<Verdict>): Promise<Verdict> {
     const { root, signal, say } = this.#options;
-    const [startedMs, knownSeconds] = [performance.now(), readResults(root).get(name)?.seconds ?? 0];
+    const [startedMs, knownSeconds] = [monotonicMs(), readResults(root).get(name)?.seconds ?? 0];
     const save = (verdict: Verdict, seconds: number): void => {
       // If the checkout has changed meanwhile, the run has tested a mixture of both states.
       const commit = currentCommit(root) === this.#commit ? this.#commit : asDirty(this.#commit);
-      saveResult(root, { name, ...verdict, commit, at: new Date().toISOString(), seconds }, this.#names);
+      saveResult(
+        root,
+        { name, ...verdict, commit, at: new Date(systemNow().wallMs).toISOString(), seconds },
+        this.#names,
+      );
     };
     say(name + repeatWith);
     save({ outcome: "interrupted" }, knownSeconds); // This stays if the runner is killed.
     const { outcome, detail } = await work().catch((thrown: unknown): Verdict => {
       return signal.aborted ? { outcome: "interrupted" } : { outcome: "failed", detail: messageOf(thrown) };
     });
-    const seconds = Math.ceil((performance.now() - startedMs) / 1000);
+    const seconds = Math.ceil((monotonicMs() - startedMs) / 1000);
     const verdict = { outcome, detail: outcome === "failed" ? `${detail}${repeatWith}` : detail };
     save(verdict, outcome === "interrupted" ? Math.max(seconds, knownSeconds) : seconds);
     say(`  ${outcome} (${seconds} s)${detail === undefined ? "" : `: ${detail}`}`);

@@ -1,3 +1,4 @@
+/** Every test file's name agrees with what the file does. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

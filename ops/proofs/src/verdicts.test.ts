@@ -1,3 +1,4 @@
+/** A check that did not run, or that only ran out of time, never counts as passed. */
 import { expect, test } from "vitest";
 import { judgeBug, judgeProof, type TestReport } from "./verdicts.js";
 

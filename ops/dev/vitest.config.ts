@@ -29,13 +29,16 @@ const COMMON: ProjectConfig = {
 
 /** The files of a lane share the computer, and the lanes run one after the other. */
 const LANES = {
-  // Real agents often wait for their timers, so a third file fills two cores. A process for each file would take a tenth longer.
-  shared: { maxWorkers: 3, isolate: false },
+  // These files often wait for sockets and timers, so three fill two cores. A process for each would take a tenth longer.
+  light: { maxWorkers: 3, isolate: false },
+  fleets: { maxWorkers: 2, isolate: false },
   // At CI's lowest priority, a test may get no CPU time for minutes.
   cpu: { maxWorkers: 2, isolate: false, testTimeout: 1_800_000, hookTimeout: 1_800_000 },
   // One process would get all these files at once, and its death would end the rest of them.
   timed: { maxWorkers: 1, isolate: true },
 } satisfies Record<string, ProjectConfig>;
+
+const WITH_FLEETS = /^(ops\/(e2e|scenarios)|packages\/daemon\/src\/proof)\//;
 
 const SANDBOXED: ProjectConfig = {
   pool: sandboxPool,
@@ -45,7 +48,8 @@ const SANDBOXED: ProjectConfig = {
 
 function laneOf(path: string): keyof typeof LANES {
   if (hasTrait(path, "cpu")) return "cpu";
-  return hasTrait(path, "timed") || tierOf(path) === "proof" ? "timed" : "shared";
+  if (hasTrait(path, "timed") || tierOf(path) === "proof") return "timed";
+  return tierOf(path) === "slow" && WITH_FLEETS.test(path) ? "fleets" : "light";
 }
 
 const projects = Object.entries(LANES).flatMap(([lane, settings], place): TestProjectInlineConfiguration[] => {

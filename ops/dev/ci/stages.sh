@@ -1,7 +1,7 @@
 # Runs the stages of CI, and remembers each one's minutes and failures for the end. `.ci/run` reads this file.
-stage_log=$(mktemp)
-background_log=$(mktemp)
-trap 'rm -f "$stage_log" "$background_log"' EXIT
+logs=$(mktemp -d)
+stage_log=$logs/stage
+trap 'rm -rf "$logs"' EXIT
 stage_times=""
 stage_failures=""
 passed=0 failed=0 skipped=0
@@ -24,28 +24,28 @@ stage() {
   done <"$stage_log"
 }
 
-# start_background NICENESS COMMAND...: runs one command beside the next stages, at a lower priority. Linux may share the
+# start_background NAME NICENESS COMMAND...: runs a command beside the next stages, at a lower priority. Linux may share the
 # processors among sessions first, so the command gets a session of its own with that priority.
 start_background() {
-  local lowered=(nice -n "$1")
+  local name=$1 lowered=(nice -n "$2")
   # shellcheck disable=SC2016
   if [[ -w /proc/self/autogroup ]] && command -v setsid >/dev/null; then
-    lowered=(setsid --wait sh -c 'echo "$0" >/proc/self/autogroup; exec "$@"' "$1" "${lowered[@]}")
+    lowered=(setsid --wait sh -c 'echo "$0" >/proc/self/autogroup; exec "$@"' "$2" "${lowered[@]}")
   fi
-  shift
-  "${lowered[@]}" "$@" >"$background_log" 2>&1 &
-  background_pid=$!
+  shift 2
+  "${lowered[@]}" "$@" >"$logs/$name.log" 2>&1 &
+  echo $! >"$logs/$name.pid"
 }
 
 # finish_background NAME: waits for that command, and reports it as a stage whose time is that of the wait.
 finish_background() {
   local waiting_since=$SECONDS
-  wait "$background_pid"
-  stage "$1" replay_background $?
+  wait "$(<"$logs/$1.pid")"
+  stage "$1" replay_background $? "$logs/$1.log"
 }
 
 replay_background() {
-  cat "$background_log"
+  cat "$2"
   return "$1"
 }
 

@@ -11,14 +11,10 @@ const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 test("for every commit, CI runs the checks, the quick tier, and each lane of the slow tier once", () => {
   const [main, background] = [read(".ci/run"), read("ops/dev/ci/background.sh")];
   // The full build comes first, since SQLite would be compiled again after a quick one.
-  expect(main.match(/(?<=^stage ".*" )npm (run )?\S+|(?<=^start_background \d+ ).+|^finish_background/gm)).toEqual([
-    "npm run build",
-    "npm test",
-    "ops/dev/ci/background.sh",
-    "npm run test:slow",
-    "npm run test:slow",
-    "finish_background",
-  ]);
+  expect(main.match(/(?<=^stage ".*" )npm .+/gm)?.slice(0, 2)).toEqual(["npm run build", "npm test"]);
+  const named = (call: string) => main.match(new RegExp(`(?<=^${call} )"[^"]+"`, "gm"))?.toSorted();
+  expect(named("finish_background")).toEqual(named("start_background"));
+  expect(main).toMatch(/^start_background .* ops\/dev\/ci\/background\.sh$/m);
   expect(main).toContain("\nexport PATINA_ALL_PROGRAMS=1\n");
   expect(background).toContain("node ops/dev/check.mjs");
   const lanes = read("ops/dev/vitest.config.ts").match(/\w+(?=: \{ maxWorkers)/g) ?? [];
@@ -39,7 +35,7 @@ test("CI runs the stages after a failed one, and ends with what has failed", () 
 
 test("CI ends with the sum of its stages' counts, and reports a failure in the background", () => {
   const { stdout, status } = run(
-    "start_background 19 sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
+    "start_background two 19 sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
       "finish_background two; stage three echo 5 passed, 1 failed, 0 skipped",
   );
   expect(stdout).toMatch(/two ended with status 4\n {2}FAILED: a package\n\n7 passed, 1 failed, 1 skipped\n$/);

@@ -13,6 +13,8 @@ const RESULT = z.strictObject({
   at: z.iso.datetime(),
   seconds: z.number().nonnegative(),
   detail: z.string().optional(),
+  /** Kept until the proof passes with it, so that a luckier seed cannot hide a failure. */
+  seed: z.int().nonnegative().optional(),
 });
 
 export type Result = z.infer<typeof RESULT>;

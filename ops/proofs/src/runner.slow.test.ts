@@ -94,7 +94,7 @@ function isRunning(pid: string): boolean {
 }
 
 describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => {
-  test("tells the outcomes apart, and gives a proof its full size and the printed seed", async () => {
+  test("tells the outcomes apart, and gives a proof its full size and a printed seed that it keeps until it passes", async () => {
     const repository = new Repository({
       [A]: `test("fails", () => { throw new Error("seeds " + newSeeds(1)); });`,
       [B]: LACKS_PROGRAM,
@@ -106,8 +106,9 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     expect(out).toMatch(/\(--seed (\d+)\)\n {2}Error: seeds \1\n/);
     expect(status).toBe(1);
     const listed = await repository.proof("--list");
-    expect(listed.out).toMatch(/> fails \(--seed \d+\)\n.*cannot run here on \w+: not installed: it\n1 of 3 /);
+    expect(listed.out).toMatch(/> fails\n.*cannot run here on \w+: not installed: it\n1 of 3 /);
     expect(listed.status).toBe(1);
+    expect((await repository.proof(A)).out).toContain(/Error: seeds \d+/.exec(out)?.[0]);
   });
 
   test.each(["SIGINT", "SIGKILL"] as const)("leaves nothing behind after %s, and continues there", async (signal) => {

@@ -61,9 +61,11 @@ export class Runner {
   }
 
   async #runProof(entry: Entry): Promise<Verdict> {
-    const { root, seed = NEW_SEEDS.first + (newSeed() % NEW_SEEDS.count) } = this.#options;
+    const { root } = this.#options;
+    const seed =
+      this.#options.seed ?? readResults(root).get(entry.name)?.seed ?? NEW_SEEDS.first + (newSeed() % NEW_SEEDS.count);
     const seeded = { ...entry, env: { ...entry.env, PATINA_TEST_SEED: String(seed) } };
-    return this.#record(entry, ` (--seed ${seed})`, async () => judgeProof(await this.#test(seeded, root)));
+    return this.#record(entry, async () => judgeProof(await this.#test(seeded, root)), seed);
   }
 
   /** Bugs get no new seed: a failure that only the seed causes would look like a catch. */
@@ -71,10 +73,10 @@ export class Runner {
     const baseline = baselineOf(bug);
     const before =
       this.#baselines.get(baseline.name) ??
-      (await this.#record(baseline, "", async () => judgeProof(await this.#testInCopy(baseline))));
+      (await this.#record(baseline, async () => judgeProof(await this.#testInCopy(baseline))));
     if (before.outcome === "interrupted") return before;
     this.#baselines.set(baseline.name, before);
-    return this.#record(entry, "", async () => {
+    return this.#record(entry, async () => {
       if (before.outcome === "passed") return judgeBug(await this.#testInCopy(entry), bug);
       return before.outcome === "failed" ? { ...before, detail: `${bug.test} fails without the bug` } : before;
     });
@@ -95,26 +97,22 @@ export class Runner {
     return report;
   }
 
-  /** `repeatWith` names the options that repeat this run. */
-  async #record({ name }: Entry, repeatWith: string, work: () => Promise<Verdict>): Promise<Verdict> {
+  async #record({ name }: Entry, work: () => Promise<Verdict>, seed?: number): Promise<Verdict> {
     const { root, signal, say } = this.#options;
     const [startedMs, knownSeconds] = [monotonicMs(), readResults(root).get(name)?.seconds ?? 0];
     const save = (verdict: Verdict, seconds: number): void => {
       // If the checkout has changed meanwhile, the run has tested a mixture of both states.
       const commit = currentCommit(root) === this.#commit ? this.#commit : asDirty(this.#commit);
-      saveResult(
-        root,
-        { name, ...verdict, commit, at: new Date(systemNow().wallMs).toISOString(), seconds },
-        this.#names,
-      );
+      const result = { name, ...verdict, commit, at: new Date(systemNow().wallMs).toISOString(), seconds };
+      saveResult(root, verdict.outcome === "passed" ? result : { ...result, seed }, this.#names);
     };
-    say(name + repeatWith);
+    say(seed === undefined ? name : `${name} (--seed ${seed})`);
     save({ outcome: "interrupted" }, knownSeconds); // This stays if the runner is killed.
-    const { outcome, detail } = await work().catch((thrown: unknown): Verdict => {
+    const verdict = await work().catch((thrown: unknown): Verdict => {
       return signal.aborted ? { outcome: "interrupted" } : { outcome: "failed", detail: messageOf(thrown) };
     });
     const seconds = Math.ceil((monotonicMs() - startedMs) / 1000);
-    const verdict = { outcome, detail: outcome === "failed" ? `${detail}${repeatWith}` : detail };
+    const { outcome, detail } = verdict;
     save(verdict, outcome === "interrupted" ? Math.max(seconds, knownSeconds) : seconds);
     say(`  ${outcome} (${seconds} s)${detail === undefined ? "" : `: ${detail}`}`);
     return verdict;

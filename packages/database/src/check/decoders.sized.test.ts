@@ -18,7 +18,7 @@ import {
   writeRanges,
   writeValue,
 } from "@patina/base";
-import { mutateBytes, randomBytes, weightMax, weightOf, sized } from "@patina/base/testing";
+import { mutateBytes, newSeeds, randomBytes, sized, weightMax, weightOf } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { decodeBody } from "../rows/body-codec.js";
@@ -36,6 +36,7 @@ CREATE TABLE u (a INTEGER NOT NULL, b TEXT NOT NULL, c NUMERIC, PRIMARY KEY (a, 
 const T = tableOf(must(parseSchema(SCHEMA).tables[0], "a table"));
 const WALL_MS = 1_790_000_000_000;
 const CASES = sized(5000, 15_000) * Number(process.env["PATINA_PROOF"] ?? 1);
+const [SEED = 11] = newSeeds(1);
 
 const scratch = new Scratch("decoders");
 afterAll(() => scratch.remove());
@@ -139,7 +140,7 @@ describe(`${CASES} damaged inputs`, () => {
   test.each(DECODERS)(
     "$name throws only documented errors, and keeps no more than it was given",
     ({ valid, decode }) => {
-      const rng = new Rng(11);
+      const rng = new Rng(SEED);
       let refused = 0;
       for (let i = 0; i < CASES; i++) {
         const bytes = i % 4 === 0 ? randomBytes(60, rng) : mutateBytes(must(rng.pick(valid), "valid bytes"), rng);
@@ -159,7 +160,7 @@ describe(`${CASES} damaged inputs`, () => {
   test("a store applies readable changes exactly, and quarantines the others without any effect", () => {
     const path = scratch.newPath();
     const database = openTestDatabase(path, 2, SCHEMA);
-    const [oracle, twin, rng] = [new Oracle(), new Twin(SCHEMA), new Rng(12)];
+    const [oracle, twin, rng] = [new Oracle(), new Twin(SCHEMA), new Rng(SEED + 1)];
     const counts = { applied: 0, quarantined: 0 };
     for (let version = 1; version <= CASES / 5; version++) {
       const valid = must(rng.pick(changes), "a change");

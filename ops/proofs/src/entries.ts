@@ -1,7 +1,7 @@
 /** What the proof tier consists of, and in which order it runs. */
 import type { PlantedBug } from "./planted-bug.js";
 import type { Result, Results } from "./results.js";
-import { runsIn } from "./tiers.js";
+import { runsIn, type Tier, tierOf } from "./tiers.js";
 
 /** One run of a test file. */
 export interface Entry {
@@ -13,13 +13,17 @@ export interface Entry {
   readonly bug?: PlantedBug;
 }
 
-const MINUTES_MAX = 20;
-/** Proofs that need more time, or that run in parts so that an interruption loses little. `thisPartOf` selects the part. */
-export const LONG_PROOFS: Readonly<Record<string, { readonly minutesMax?: number; readonly parts?: number }>> = {
-  "ops/e2e/src/scale/an-hour.proof.test.ts": { minutesMax: 130 },
-  "ops/e2e/src/scale/large-region.proof.test.ts": { minutesMax: 45 },
+/** A test's own timeout cannot end an endless loop. A proof's limit leaves time for its first downloads and builds. */
+const MINUTES_MAX: Readonly<Record<Tier, number>> = { quick: 10, slow: 20, proof: 75 };
+/**
+ * Proofs that are known to need at least so many `minutes`, or that run in `parts` so that an interruption loses little.
+ * `thisPartOf` selects the part.
+ */
+export const LONG_PROOFS: Readonly<Record<string, { readonly minutes?: number; readonly parts?: number }>> = {
+  "ops/e2e/src/scale/an-hour.proof.test.ts": { minutes: 60 },
+  "ops/e2e/src/scale/large-region.proof.test.ts": { minutes: 10 },
   "ops/scenarios/src/single-faults/table.proof.test.ts": { parts: 4 },
-  "ops/scenarios/src/year/whole-year.proof.test.ts": { parts: 3, minutesMax: 45 },
+  "ops/scenarios/src/year/whole-year.proof.test.ts": { parts: 3, minutes: 10 },
   "ops/sim/src/run/new-seeds.proof.test.ts": { parts: 4 },
 };
 /** Durations vary, and an interrupted run has only measured a lower bound. */
@@ -43,7 +47,11 @@ export function baselineOf({ test }: PlantedBug): Entry {
 }
 
 function entry(name: string, file: string, env: Entry["env"] = {}): Entry {
-  return { name, file, env, secondsMax: 60 * (LONG_PROOFS[file]?.minutesMax ?? MINUTES_MAX) };
+  return { name, file, env, secondsMax: leastSecondsOf(file) + 60 * MINUTES_MAX[tierOf(file)] };
+}
+
+function leastSecondsOf(file: string): number {
+  return 60 * (LONG_PROOFS[file]?.minutes ?? 0);
 }
 
 /**
@@ -79,6 +87,9 @@ export function oldestFirst(entries: readonly Entry[], results: Results): Entry[
 
 /** An entry that is longer than the budget must not use up every run, and so keep the others from their turn. */
 export function fitsInto(secondsLeft: number, steps: readonly Entry[], results: Results): boolean {
-  const seconds = steps.reduce((sum, { name }) => sum + (results.get(name)?.seconds ?? 0), 0);
+  const seconds = steps.reduce(
+    (sum, { name, file }) => sum + Math.max(leastSecondsOf(file), results.get(name)?.seconds ?? 0),
+    0,
+  );
   return seconds * DURATION_MARGIN < secondsLeft;
 }

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { LONG_PROOFS } from "./entries.js";
+import { entriesOf, fitsInto, LONG_PROOFS, select } from "./entries.js";
 import { hasTrait, runsIn, suffixesOf, testFilesIn, tierOf, TIERS, TRAITS } from "./tiers.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
@@ -45,6 +45,11 @@ test("a file that starts a fleet and judges it by seconds runs alone", () => {
 test("the long proofs exist, and those with parts play only their own", () => {
   expect(FILES).toEqual(expect.arrayContaining(Object.keys(LONG_PROOFS)));
   expect(FILES.filter((path) => LONG_PROOFS[path]?.parts !== undefined)).toEqual(filesWith(/\bthisPartOf\(/));
+});
+
+test("the soak test is not started with only its hour left, even if it has never run", () => {
+  const soak = select(entriesOf(FILES, []), ["an-hour"], false);
+  expect([60, 90].map((minutes) => fitsInto(minutes * 60, soak, new Map()))).toEqual([false, true]);
 });
 
 test("`npm test` has the three jobs, and CI also has the README's commands and the upgrade", () => {

@@ -1,10 +1,12 @@
 /** The copy of the checkout in which bugs are planted, one at a time. */
 import { execFile } from "node:child_process";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { transformSync } from "rolldown/utils";
 import { copyCheckout } from "./copy-checkout.js";
+import { runnerNameOf } from "./lock.js";
 import { type PlantedBug, withBug } from "./planted-bug.js";
 
 /** These tests start agents, which run the bundled programs. */
@@ -16,7 +18,10 @@ export class BugCopy {
   #isBugBundled = false;
 
   constructor(root: string) {
-    this.dir = copyCheckout(root);
+    const prefix = `${runnerNameOf(root)}-`;
+    const ofKilledRuns = readdirSync(tmpdir()).filter((name) => name.startsWith(prefix));
+    for (const name of ofKilledRuns) rmSync(join(tmpdir(), name), { recursive: true, force: true });
+    this.dir = copyCheckout(root, prefix);
   }
 
   /** Removes the previous bug, and plants this one if there is one. */

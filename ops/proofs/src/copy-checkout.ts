@@ -22,8 +22,8 @@ const COPIED = [
 const LINKED = [".git", "release"];
 
 /** Returns the new directory, which the caller deletes. */
-export function copyCheckout(root: string): string {
-  const home = mkdtempSync(join(tmpdir(), "patina-copy-"));
+export function copyCheckout(root: string, prefix = "patina-copy-"): string {
+  const home = mkdtempSync(join(tmpdir(), prefix));
   const options = { recursive: true, verbatimSymlinks: true, preserveTimestamps: true };
   for (const path of COPIED) if (existsSync(join(root, path))) cpSync(join(root, path), join(home, path), options);
   const installed = readdirSync(join(root, "node_modules"))

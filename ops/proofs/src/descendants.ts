@@ -4,7 +4,28 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 
 /** Kills every process below this one. */
 export function killDescendants(parent = process.pid): void {
-  for (const pid of childrenOf(parent)) {
+  killTrees(childrenOf(parent));
+}
+
+/** On Linux, kills the processes that have inherited this `NAME=VALUE`. It finds descendants whose parent has exited. */
+export function killHeirsOf(variable: string): void {
+  const hasInherited = (pid: string): boolean => {
+    try {
+      return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(variable);
+    } catch {
+      return false; // The process has exited, or belongs to another user.
+    }
+  };
+  if (existsSync("/proc/self"))
+    killTrees(
+      readdirSync("/proc")
+        .filter((name) => /^\d+$/.test(name) && hasInherited(name))
+        .map(Number),
+    );
+}
+
+function killTrees(pids: readonly number[]): void {
+  for (const pid of pids) {
     try {
       process.kill(pid, "SIGSTOP"); // It would restart the children that are killed next.
       killDescendants(pid);

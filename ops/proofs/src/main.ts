@@ -4,6 +4,7 @@ import { messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { commitsSince, currentCommit, isDirty } from "./commits.js";
 import { entriesOf, type Entry, hasPassed, oldestFirst, select } from "./entries.js";
+import { lockCheckout } from "./lock.js";
 import { loadPlantedBugs } from "./planted-bug.js";
 import { readResults, type Results, RESULTS_FILE } from "./results.js";
 import { Runner } from "./runner.js";
@@ -72,7 +73,7 @@ function list(due: readonly Entry[], results: Results): void {
 }
 
 async function run(due: readonly Entry[], entries: readonly Entry[], order: Order): Promise<number> {
-  if (isDirty(currentCommit(root))) say("The checkout has uncommitted changes, so the results count for no commit.");
+  await lockCheckout(root);
   for (const name of withheldVariables())
     say(`The proofs do not get ${name}. To vary a test, use \`npm test -- PATH\`.`);
   const endMs = monotonicMs() + order.minutes * 60_000;
@@ -111,6 +112,8 @@ async function main(order: Order): Promise<number> {
   const due = selected.filter(({ name }) => !hasPassed(results.get(name), commits));
   const when = order.since === undefined ? "on this commit" : `since ${order.since}`;
   const passed = `${selected.length - due.length} of ${selected.length} entries have passed ${when}.`;
+  if (isDirty(currentCommit(root)))
+    say("The checkout has uncommitted changes. No recorded result covers them, and new results count for no commit.");
   if (order.list) {
     list(due, results);
     if (!order.again) say(passed);

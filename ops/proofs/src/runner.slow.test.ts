@@ -115,6 +115,7 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     const repository = new Repository({ [A]: PASSES, [B]: HANGS_ONCE, [C]: PASSES });
     const { child, ended } = repository.start();
     await expect.poll(() => repository.read("pid"), { timeout: 120_000 }).not.toBe("");
+    expect((await repository.proof()).out).toContain("already running");
     child.kill(signal);
     expect((await ended).status).toBe(signal === "SIGINT" ? 3 : null);
     await expect
@@ -124,6 +125,12 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     repository.commit();
     const { status, out } = await repository.proof();
     expect([status, namesIn(out)]).toEqual([0, [B, C]]);
+  });
+
+  test("ends the programs that a finished test has left running", async () => {
+    const repository = new Repository({ [A]: HANGS_ONCE.replace("await new Promise(() => {});", "") });
+    expect((await repository.proof()).status).toBe(0);
+    await expect.poll(() => isRunning(repository.read("pid"))).toBe(false);
   });
 
   test("takes the oldest result first, passes over an entry that cannot fit, and stops at its budget", async () => {

@@ -7,7 +7,7 @@ import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
-import { killDescendants } from "./descendants.js";
+import { killDescendants, killHeirsOf } from "./descendants.js";
 
 /** Killed programs may still be closing their files. */
 const REMOVE_RETRIES_MAX = 5;
@@ -19,6 +19,7 @@ const env = { ...process.env, TMPDIR: dir };
 const child = spawn(process.execPath, process.argv.slice(2), { env, stdio: ["ignore", "inherit", "inherit"] });
 process.stdin.once("close", () => killDescendants()).resume();
 child.once("exit", (status) => {
+  killHeirsOf(`TMPDIR=${dir}`);
   try {
     if (process.env["PATINA_KEEP"] !== "1") rmSync(dir, { recursive: true, maxRetries: REMOVE_RETRIES_MAX });
   } catch (thrown) {

@@ -1,5 +1,5 @@
 /** The planted bugs match the present sources. `npm run mutants` checks that each is caught. */
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { loadPlantedBugs, withBug } from "@patina/proofs";
@@ -11,7 +11,8 @@ const PLANTED = await loadPlantedBugs(root);
 test.each(PLANTED)("planted bug: $name", (mutant) => {
   const source = readFileSync(join(root, mutant.file), "utf8");
   expect(withBug(source, mutant)).not.toBe(source);
-  expect(existsSync(join(root, mutant.test))).toBe(true);
+  // Its timeout looks like a failed assertion, and so would count as a catch.
+  expect(readFileSync(join(root, mutant.test), "utf8")).not.toContain("vi.waitFor");
 });
 
 test("no two bugs share a name, under which their results are kept", () => {

@@ -9,8 +9,8 @@ import type { Reporter, SerializedError, TestModule, TestCase } from "vitest/nod
 
 /** The proof runner sets this, and limits the time itself. */
 const REPORT_FILE = process.env["PATINA_TEST_REPORT"];
-/** CI installs every program, so there a missing one is a failure. */
-const NEEDS_ALL_PROGRAMS = process.env["PATINA_ALL_PROGRAMS"] === "1";
+/** CI provides everything that tests need, so there a skip is a failure. */
+const FORBIDS_SKIPS = process.env["PATINA_NO_SKIPS"] === "1";
 /** At CI's lowest priority, a file that only computes may have to wait for all other files. */
 const FILE_MINUTES_MAX = { cpu: 60, other: 20 } as const;
 
@@ -18,6 +18,8 @@ declare module "vitest" {
   interface TaskMeta {
     /** Set by `needs` and `skipBecause` of @patina/base/testing. */
     readonly skipReason?: string;
+    /** Set by `skipEvenInCi`. */
+    readonly isOptional?: boolean;
   }
 }
 
@@ -89,7 +91,8 @@ function failuresIn(module: TestModule): Failure[] {
   if (failed.length > 0) return failed.map((test) => failure(nameOf(test), test.result().errors?.[0]));
   // A file that fails to load, or a failing hook, fails the run without failing a test.
   const [error] = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
-  if (module.state() === "failed") return [failure(file, error)];
+  const notLoaded = tests.length === 0 ? ["File did not load"] : [];
+  if (module.state() === "failed") return [{ test: file, errors: [...notLoaded, ...failure(file, error).errors] }];
   if (module.state() === "pending" || module.state() === "queued") return [failure(`${file} has not finished`)];
   return tests.length === 0 ? [failure(`${file} has no test: give it one that is skipped with a reason`)] : [];
 }
@@ -114,9 +117,9 @@ function skipReasonOf(test: TestCase): string | undefined {
   return test.meta().skipReason ?? (result.state === "skipped" ? result.note : undefined);
 }
 
-/** A skip without a reason could hide a missing program, unless the file's own failure explains it. */
+/** A failed hook skips the tests after it, which is no further failure. */
 function mustRun(test: TestCase): boolean {
-  return NEEDS_ALL_PROGRAMS && (skipReasonOf(test)?.startsWith("not installed") ?? test.module.ok());
+  return FORBIDS_SKIPS && test.meta().isOptional !== true && test.module.ok();
 }
 
 /** A test that gives no reason is named by its file, so that no skip goes unseen. */

@@ -299,7 +299,7 @@ test("the file works again after it was deleted and written with the same conten
   const { files } = start();
   const path = join(dir, "switches.json");
   const follows = async (...features: readonly string[]): Promise<void> =>
-    vi.waitFor(() => expect(files.switches.features).toEqual(features), { timeout: 20_000 });
+    expect.poll(() => files.switches.features).toEqual(features);
   writeFileSync(path, '{"features": ["probe"]}');
   await follows("probe");
   rmSync(path);

@@ -15,7 +15,7 @@ test("for every commit, CI runs the checks, the quick tier, and each lane of the
   const named = (call: string) => main.match(new RegExp(`(?<=^${call} )"[^"]+"`, "gm"))?.toSorted();
   expect(named("finish_background")).toEqual(named("start_background"));
   expect(main).toMatch(/^start_background .* ops\/dev\/ci\/background\.sh$/m);
-  expect(main).toContain("\nexport PATINA_ALL_PROGRAMS=1\n");
+  expect(main).toContain("\nexport CI=true PATINA_NO_SKIPS=1\n");
   expect(background).toContain("node ops/dev/check.mjs");
   const lanes = read("ops/dev/vitest.config.ts").match(/\w+(?=: \{ maxWorkers)/g) ?? [];
   expect((main + background).match(/(?<=--project ')\w+(?=\*')/g)?.toSorted()).toEqual(lanes.toSorted());

@@ -196,7 +196,7 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
 
   test.for([
     { what: "hangs", source: HANGS_ONCE, secondsMax: 1, env: {}, said: /not finished within 1 s/ },
-    { what: "lacks a program in CI", source: LACKS_PROGRAM, env: { PATINA_ALL_PROGRAMS: "1" }, said: /not installed/ },
+    { what: "lacks a program in CI", source: LACKS_PROGRAM, env: { PATINA_NO_SKIPS: "1" }, said: /not installed/ },
   ])("reports a failure for a file that $what", async ({ source, secondsMax = 120, env, said }, { signal }) => {
     const { dir } = new Repository({ [A]: source });
     const { failures } = await runTestFile(

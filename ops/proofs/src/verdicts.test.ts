@@ -36,5 +36,6 @@ test("a bug is caught only by a check that ran and failed", () => {
   expect(judgeBug(CLEAN, {})).toEqual({ outcome: "failed", detail: "the bug survived" });
   expect(judgeBug({ ...CLEAN, skips: ["needs root"] }, {}).outcome).toBe("cannot run here");
   expect(judgeBug(failing(), {})).toEqual({ outcome: "failed", detail: "inconclusive: a test" });
-  expect(judgeBug(failing("ReferenceError: rib is not defined"), {}).outcome).toBe("failed");
+  for (const error of ["ReferenceError: a is not defined", "TypeError: a.b is not a function", "File did not load"])
+    expect(judgeBug(failing(error), {}).outcome).toBe("failed");
 });

@@ -50,6 +50,8 @@ function whyNotCaught({ test, errors }: Failure, complaint: RegExp | undefined):
   if (errors.length === 0) return `inconclusive: ${test}`;
   if (complaint !== undefined && says(complaint)) return undefined;
   if (says(TIMEOUT)) return "inconclusive: the test timed out, and the bug is not meant to hang there";
-  if (says(/^ReferenceError/)) return "the bug uses a name that does not exist";
+  if (says(/^File did not load/)) return "inconclusive: the test file did not load";
+  if (says(/^ReferenceError|^TypeError: .* is not a (function|constructor)/))
+    return "the bug uses a name that does not exist";
   return complaint === undefined ? undefined : `the test failed, but not with ${complaint}`;
 }

@@ -1,6 +1,6 @@
 /** Without systemd, `patina join` is all that keeps an agent running. */
 import { join } from "node:path";
-import { skipBecause } from "@patina/base/testing";
+import { skipEvenInCi } from "@patina/base/testing";
 import { hasSystemd } from "@patina/provisioning";
 import { outputOf, PATINA, startProgram, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
@@ -8,7 +8,7 @@ import { startQuietFleet } from "../testing/fleets.js";
 import { generationAt } from "../testing/restores.js";
 import { checkpointOf } from "../testing/undoing.js";
 
-const options = skipBecause(hasSystemd() ? "join would install units here" : undefined);
+const options = skipEvenInCi(hasSystemd() ? "join would install units here" : undefined);
 
 test("it starts the agent again for a rollback, and stops it on a signal", options, async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { spawnSetup: true });

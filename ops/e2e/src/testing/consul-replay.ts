@@ -1,6 +1,6 @@
 /** Compares answers with examples of Consul's, if those lie beside the checkout: status, headers, and the type of each field. */
 import { existsSync, readFileSync } from "node:fs";
-import { skipBecause, type SkipOptions } from "@patina/base/testing";
+import { skipEvenInCi, type SkipOptions } from "@patina/base/testing";
 
 interface Exchange {
   readonly request: { readonly method: string; readonly path: string; readonly body: string };
@@ -12,7 +12,7 @@ interface Exchange {
 }
 
 const FILE = new URL("../../../../../shared/data/consul/expected.ndjson", import.meta.url);
-export const NEEDS_EXAMPLES: SkipOptions = skipBecause(
+export const NEEDS_EXAMPLES: SkipOptions = skipEvenInCi(
   existsSync(FILE) ? undefined : "the examples of Consul's answers are not beside the checkout",
 );
 

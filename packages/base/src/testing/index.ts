@@ -12,6 +12,7 @@ export {
   needsLinux,
   needsOtherUsers,
   skipBecause,
+  skipEvenInCi,
   type SkipOptions,
 } from "./needs.js";
 export { newSeeds, sized, thisPartOf } from "./sized.js";

@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 /** Options for vitest's `test` and `describe`. ops/dev/summary-reporter.ts prints the reasons at the end of a run. */
 export interface SkipOptions {
   readonly skip: boolean;
-  readonly meta: { readonly skipReason?: string };
+  readonly meta: { readonly skipReason?: string; readonly isOptional?: boolean };
   readonly tags: string[];
 }
 
@@ -43,9 +43,15 @@ export function needsAll(...conditions: readonly SkipOptions[]): SkipOptions {
   return { ...skipBecause(reason), tags: [...new Set(conditions.flatMap(({ tags }) => tags))] };
 }
 
-/** Skips the test if there is a reason. For a missing program it must begin with "not installed", which fails CI. */
+/** Skips the test if there is a reason. In CI, that is a failure. */
 export function skipBecause(reason: string | undefined): SkipOptions {
   return { skip: reason !== undefined, meta: reason === undefined ? {} : { skipReason: reason }, tags: [] };
+}
+
+/** Like `skipBecause`, for a reason that installing something would not remove. */
+export function skipEvenInCi(reason: string | undefined): SkipOptions {
+  const options = skipBecause(reason);
+  return { ...options, meta: { ...options.meta, isOptional: options.skip } };
 }
 
 export function missingPrograms(programs: readonly string[]): string[] {

@@ -8,7 +8,7 @@ import { Follower, RandomQueries, RandomTables, resultOf } from "@patina/queries
 import { expect, onTestFinished, test } from "vitest";
 import { eventually, WholeAgent } from "../testing/whole-agent.js";
 
-/** `PATINA_PROOF=100 npm test -- two-agents` follows 10,000 queries. */
+/** `PATINA_PROOF=100 npm test -- proof/live-queries` follows 10,000 queries. */
 const SCHEMAS = Number(process.env["PATINA_PROOF"] ?? 1);
 const QUERIES_PER_AGENT = 50;
 const PAUSES = 5;

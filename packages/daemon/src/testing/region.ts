@@ -111,7 +111,9 @@ export async function expectEverywhere({ members }: Region, ids: readonly string
     const digests = new Set(members.map(({ database }) => database.comparableDigest()));
     expect([digests.size, digests.has(undefined)]).toEqual([1, false]);
   };
-  await vi.waitFor(check, { timeout: 40_000, interval: 50 });
+  await vi.waitFor(check, { timeout: 40_000, interval: 50 }).catch((cause: unknown) => {
+    throw new Error("not within 40 s", { cause });
+  });
   expect(members.flatMap(({ events }) => events.filter(({ kind }) => kind === "divergence"))).toEqual([]);
 }
 

@@ -27,7 +27,9 @@ export interface Wanted {
 }
 
 export async function eventually(check: () => unknown): Promise<void> {
-  await vi.waitFor(check, { timeout: 40_000, interval: 10 });
+  await vi.waitFor(check, { timeout: 40_000, interval: 10 }).catch((cause: unknown) => {
+    throw new Error("not within 40 s", { cause });
+  });
 }
 
 export class WholeAgent {

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { eventually, type WholeAgent } from "@patina/daemon/testing";
-import { skipBecause } from "@patina/base/testing";
+import { skipEvenInCi } from "@patina/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startAgent } from "./testing/corrosion-agent.js";
 import { type Answer, type Asked, CorrosionClient } from "./testing/corrosion-client.js";
@@ -105,7 +105,7 @@ async function expectAcquainted({ daemon }: WholeAgent, client: CorrosionClient)
   });
 }
 
-const NEEDS_RECORDING = skipBecause(
+const NEEDS_RECORDING = skipEvenInCi(
   existsSync(DIR) ? undefined : "the exchanges with Corrosion are not beside the checkout",
 );
 

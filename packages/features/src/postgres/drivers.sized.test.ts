@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { needs, sized, skipBecause, type SkipOptions } from "@patina/base/testing";
+import { needs, sized, skipBecause, skipEvenInCi, type SkipOptions } from "@patina/base/testing";
 import type { WholeAgent } from "@patina/daemon/testing";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -81,7 +81,7 @@ test("JDBC reads right values", withPackage("libpostgresql-jdbc-java", JDBC, nee
 });
 
 const pgx = withPackage("golang-github-jackc-pgx-v4-dev", `${GO_PACKAGES}/src/github.com/jackc/pgx/v4`, needs("go"));
-const onlyInProof = skipBecause("Go may take a minute to compile pgx: npm run proof runs it");
+const onlyInProof = skipEvenInCi("Go may take a minute to compile pgx: npm run proof runs it");
 test("pgx reads right values", pgx.skip ? pgx : sized(onlyInProof, pgx), async () => {
   // Without modules, Go takes Debian's sources and downloads nothing.
   const env = { GO111MODULE: "off", GOPATH: GO_PACKAGES, GOFLAGS: "", GOTOOLCHAIN: "local", GOCACHE: GO_CACHE };

@@ -13,7 +13,7 @@ import { commit, type Following, LocalQueries, openStore } from "../testing/loca
 import { RandomQueries, type RandomQuery } from "../testing/random-queries.js";
 import { RandomTables } from "../testing/random-tables.js";
 
-/** `PATINA_PROOF=250 npm test -- subscriptions/src/histories` runs 10,000 histories. */
+/** `PATINA_PROOF=250 npm test -- engine/histories` runs 10,000 histories. */
 const BATCHES = 4 * Number(process.env["PATINA_PROOF"] ?? 1);
 const HISTORIES_PER_BATCH = 10;
 const QUERIES_PER_REPLICA = 8;

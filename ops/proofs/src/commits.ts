@@ -1,5 +1,7 @@
 /** Which code a result speaks for. A commit that only changes the record is no new code, so it counts as its parent. */
 import { spawnSync } from "node:child_process";
+import { statSync } from "node:fs";
+import { join } from "node:path";
 import { RESULTS_FILE } from "./results.js";
 
 const SOURCE = ["--", ".", `:!${RESULTS_FILE}*`];
@@ -10,6 +12,12 @@ const DIRTY = "-dirty";
 export function currentCommit(root: string): string {
   const commit = sourceCommit(root, "HEAD") ?? "unknown";
   return git(root, "status", "--porcelain", ...SOURCE) === "" ? commit : asDirty(commit);
+}
+
+/** When a source file was last written. Unlike the commit, this also shows an edit that has been reverted. */
+export function lastEditMs(root: string): number {
+  const files = git(root, "ls-files", "-z", ...SOURCE)?.match(/[^\0]+/g) ?? [];
+  return Math.max(0, ...files.map((file) => statSync(join(root, file), { throwIfNoEntry: false })?.mtimeMs ?? 0));
 }
 
 export function isDirty(commit: string): boolean {

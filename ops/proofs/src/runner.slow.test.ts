@@ -157,6 +157,13 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     expect(await Promise.all(["HEAD~2", "HEAD~1", "HEAD", "unknown"].map(statusSince))).toEqual([0, 0, 1, 2]);
   });
 
+  test("counts no result if a file was edited meanwhile, even if the edit is gone", async () => {
+    const edits = `test("edits", () => fs.writeFileSync("package.json", fs.readFileSync("package.json")));`;
+    const repository = new Repository({ [A]: edits });
+    await repository.proof();
+    expect((await repository.proof("--list")).out).toMatch(/passed on \w+-dirty\n0 of 1 /);
+  });
+
   test("runs a baseline once for each test file and commit, and plants bugs only in a copy", async () => {
     const [file, checker] = ["packages/a/src/sum.ts", "packages/a/src/sum.test.ts"];
     const bug = { file, from: "1 + 2", test: checker };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { monotonicMs, newSeed, systemNow } from "@patina/system";
 import { BugCopy } from "./bug-copy.js";
-import { asDirty, currentCommit, isDirty } from "./commits.js";
+import { asDirty, currentCommit, isDirty, lastEditMs } from "./commits.js";
 import { baselineOf, type Entry, fitsInto, hasPassed } from "./entries.js";
 import type { PlantedBug } from "./planted-bug.js";
 import { readResults, saveResult } from "./results.js";
@@ -30,6 +30,7 @@ export interface RunnerOptions {
 export class Runner {
   readonly #options: RunnerOptions;
   readonly #commit: string;
+  readonly #lastEditMs: number;
   readonly #names: ReadonlySet<string>;
   /** By the baseline's name. */
   readonly #baselines = new Map<string, Verdict>();
@@ -38,6 +39,7 @@ export class Runner {
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#commit = currentCommit(options.root);
+    this.#lastEditMs = lastEditMs(options.root);
     const baselines = options.entries.flatMap(({ bug }) => (bug === undefined ? [] : baselineOf(bug).name));
     this.#names = new Set([...options.entries.map(({ name }) => name), ...baselines]);
     if (options.repeatsBaselines || isDirty(this.#commit)) return;
@@ -102,7 +104,8 @@ export class Runner {
     const [startedMs, knownSeconds] = [monotonicMs(), readResults(root).get(name)?.seconds ?? 0];
     const save = (verdict: Verdict, seconds: number): void => {
       // If the checkout has changed meanwhile, the run has tested a mixture of both states.
-      const commit = currentCommit(root) === this.#commit ? this.#commit : asDirty(this.#commit);
+      const isUnchanged = currentCommit(root) === this.#commit && lastEditMs(root) === this.#lastEditMs;
+      const commit = isUnchanged ? this.#commit : asDirty(this.#commit);
       const result = { name, ...verdict, commit, at: new Date(systemNow().wallMs).toISOString(), seconds };
       saveResult(root, verdict.outcome === "passed" ? result : { ...result, seed }, this.#names);
     };

@@ -8,7 +8,11 @@ import { sandboxPool } from "./sandbox-pool.js";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const cacheDir = "node_modules/.cache/vitest";
 const tiers = TIERS.filter((tier) => process.env["PATINA_TIERS"]?.includes(tier) ?? true);
-const files = testFilesIn(root).filter((path) => tiers.some((tier) => runsIn(path, tier)));
+/** The proof runner names its one file, since searching for all of them takes longer than many tests. */
+const onlyFile = process.env["PATINA_TEST_FILE"];
+const files = (onlyFile === undefined ? testFilesIn(root) : [onlyFile]).filter((path) =>
+  tiers.some((tier) => runsIn(path, tier)),
+);
 
 const COMMON: ProjectConfig = {
   // Built files are not transformed, because simulations would be a sixth slower.
@@ -59,7 +63,7 @@ const projects = Object.entries(LANES).flatMap(([lane, settings], place): TestPr
   return [
     { ...common, name: lane, include: filesOf(false), pool: "forks" },
     { ...common, name: `${lane}-network`, include: filesOf(true), ...SANDBOXED },
-  ].map((test) => ({ root, cacheDir, test }));
+  ].flatMap((test) => (test.include?.length === 0 ? [] : { root, cacheDir, test }));
 });
 
 export default defineConfig({

@@ -31,12 +31,17 @@ export async function runTestFile(entry: Entry, { dir, log, signal }: TestRun): 
   const reportFile = `${log}.json`;
   mkdirSync(dirname(log), { recursive: true });
   rmSync(reportFile, { force: true });
-  const own = { NO_COLOR: "1", PATINA_TIERS: "quick,slow,proof", PATINA_TEST_REPORT: reportFile };
+  const own = {
+    NO_COLOR: "1",
+    PATINA_TIERS: "quick,slow,proof",
+    PATINA_TEST_FILE: entry.file,
+    PATINA_TEST_REPORT: reportFile,
+  };
   const withheld = Object.fromEntries(withheldVariables().map((name) => [name, undefined]));
   // A planted bug needs only the first failure, and no search for its smallest cause.
   const [bail, noShrinking] = entry.bug === undefined ? [[], {}] : [["--bail", "1"], { PATINA_SHRINK: "0" }];
   const output = openSync(log, "w");
-  const child = spawn(process.execPath, [SUPERVISOR, ...VITEST, ...bail, entry.file], {
+  const child = spawn(process.execPath, [SUPERVISOR, ...VITEST, ...bail], {
     cwd: dir,
     env: { ...process.env, ...withheld, ...own, ...noShrinking, ...entry.env },
     stdio: ["pipe", output, output],

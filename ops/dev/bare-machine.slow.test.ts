@@ -15,8 +15,8 @@ import { BASE_PROGRAMS, programsNeededIn } from "./tidy/programs.js";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** A command that hangs because of a missing program fails after this time. */
 const ENDS_WITHIN_MS = 45_000;
-/** The test runner needs about a second to load each file, even if it then skips all of its tests. */
-const LOADS_FILE_WITHIN_MS = 4000;
+/** The test runner needs about a second of CPU time to load each file, even if it then skips all of its tests. */
+const LOADS_FILE_WITHIN_MS = 10_000;
 
 const bin = mkdtempSync(join(tmpdir(), "patina-bare-"));
 afterAll(() => rmSync(bin, { recursive: true }));

@@ -65,8 +65,8 @@ test("a client that sends invalid messages and does not read is disconnected", a
   await vi.waitFor(() => expect(watches.watchers).toBe(1), inTime);
   socket.pause();
   const sender = setInterval(() => send(...Array<string>(5000).fill("?")), 1);
-  await vi.waitFor(() => expect(watches.watchers).toBe(0), inTime);
-  clearInterval(sender);
+  // The refusals must first fill the kernel's buffers, which takes seconds of CPU time.
+  await vi.waitFor(() => expect(watches.watchers).toBe(0), { timeout: 120_000 }).finally(() => clearInterval(sender));
   const closed = once(socket, "close");
   socket.resume();
   await closed;

@@ -32,6 +32,14 @@ test("needs two rounds of reports from every enlisted copy", () => {
   expect(round(stability, { [A]: all, [B]: all, [C]: all })).toEqual({ a: 5, b: 3 });
 });
 
+test("nothing becomes stable while one copy stays silent, even if an evicted one reports in its place", () => {
+  const stability = new Stability(0);
+  for (let reports = 0; reports < 3; reports++) {
+    for (const member of [A, B, "evicted"]) stability.recordFullReport(member, held({ a: 5 }));
+    expect(stability.tryEndRound([A, B, C], NOW)).toBeUndefined();
+  }
+});
+
 test("an older write that only one member holds delays forgetting the deletion", () => {
   const stability = new Stability(0);
   // B wrote b:2 before it received the deletion a:7, and no other member has b:2 yet.

@@ -103,12 +103,11 @@ test("splits empty versions into frames that the decoder accepts, without omitti
 
 test("requests and reports no more spans than the decoder accepts", () => {
   const { spansMax } = config.gossip;
-  const gaps = scattered(2 * spansMax);
-  const holding = { head: 4 * spansMax, gaps };
-  const member = replica((database) => Object.assign(database, { holdings: () => new Map([[OTHER, holding]]) }));
+  const held = [{ origin: OTHER, versions: scattered(2 * spansMax) }];
+  const member = replica((database) => database.apply([], held, new Map()));
   const theirs = {
     kind: "holdings",
-    holdings: new Map([[OTHER, { head: holding.head, gaps: Ranges.empty }]]),
+    holdings: new Map([[OTHER, { head: 4 * spansMax, gaps: Ranges.empty }]]),
     isReply: false,
     isDurable: true,
   } as const;

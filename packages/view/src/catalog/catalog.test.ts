@@ -63,6 +63,19 @@ test("an app that ends while the link changes its agent is removed", async () =>
   expect(catalog.apps()).toEqual(["b", "c"]);
 });
 
+test("an app is also removed if it ended too long ago to be among the next agent's recent changes", async () => {
+  const patient = new Catalog({ clock: fleet.clock, rules, keepMs: Infinity, machinesMax: 4 });
+  fleet.addRouter().links.onRegion((region, link) => patient.setRegion(region, link));
+  await fleet.clock.run(100);
+  fleet.set("down", "iad-1", "iad-2");
+  fleet.place("iad", "a");
+  await fleet.clock.run(120_000);
+  expect(patient.apps()).toEqual(["a", "b", "c"]);
+  fleet.set("running", "iad-2");
+  await fleet.clock.run(5000);
+  expect(patient.apps()).toEqual(["b", "c"]);
+});
+
 test("a silent region keeps its machines for a while, then counts as lost, and returns whole", async () => {
   fleet.set("down", "fra-1");
   await fleet.clock.run(KEEP_MS - 1000);

@@ -141,5 +141,6 @@ export const PLANTED_ADMISSION = [
     from: "revokedNodes.length > this.#knownRevokedCount",
     to: "false",
     test: RULES,
+    complaint: /the notice: expected false/,
   },
 ];

@@ -13,6 +13,7 @@ export const PLANTED_GUARANTEES = [
     from: "if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs)",
     to: "if (nowMs - this.#unheardSinceMs < 1000 * this.#config.lostAfterMs)",
     test: "ops/e2e/src/placement/lost-region.timed.slow.test.ts",
+    complaint: /not within .*: all answers are right/,
   },
   {
     name: "access: a reader may write",
@@ -48,5 +49,6 @@ export const PLANTED_GUARANTEES = [
     from: "const VERSION = 1;",
     to: "const VERSION = 2;",
     test: "ops/e2e/src/hosts/upgrade.timed.slow.test.ts",
+    complaint: /not within .*: everyone knows everyone alive/,
   },
 ];

@@ -5,11 +5,12 @@ const EXPLORED = "ops/sim/src/explore/explore.sized.cpu.slow.test.ts";
 
 export const PLANTED_IN_OLD_COPIES = [
   {
-    name: "agent: a newcomer that reaches no seed speaks for its region",
+    name: "agent: a newcomer that reaches no seed stops checking for peers",
     file: `${AGENT}/agent.ts`,
     from: "if (this.isJoining) return this.#scheduleAloneCheck();",
     to: "",
     test: "packages/daemon/src/proof/lone-newcomer.slow.test.ts",
+    complaint: /the second check for peers/,
   },
   {
     name: "agent: a newcomer that has never reached its seeds forgets deletions",

@@ -109,6 +109,7 @@ export const PLANTED_ROUTER = [
     from: "snapshot.dependents.add(name.listener)",
     to: "snapshot.dependents.has(name.listener)",
     test: "packages/features/src/dns/names.test.ts",
+    complaint: /to deeply equal \[ '10\.9\.0\.1'/,
   },
   {
     name: "a worker without a router denies an app in a far region",
@@ -116,6 +117,7 @@ export const PLANTED_ROUTER = [
     from: 'if (!haveAllRegionsReported) return { kind: "unknown" };',
     to: "",
     test: "packages/features/src/dns/names.test.ts",
+    complaint: /expected 'NXDOMAIN' to be 'SERVFAIL'/,
   },
   {
     name: "a certificate for tomorrow takes the place of today's",

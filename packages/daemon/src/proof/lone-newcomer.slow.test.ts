@@ -112,7 +112,8 @@ test.each(["127.0.0.1", "localhost"])(
     const first = await region.start(0, FORGETFUL, seeds);
     let waits = 0;
     first.driver.observeSteps((input) => (waits += Number(input.kind === "wake" && input.timer.kind === "alone")));
-    await vi.waitUntil(() => waits >= 2 || first.driver.agent.hasSynced, 30_000);
+    const patience = { timeout: 30_000, message: "the second check for peers" };
+    await expect.poll(() => waits >= 2 || first.driver.agent.hasSynced, patience).toBe(true);
     expect(first.driver.agent.hasSynced).toBe(false);
     await untilCurrent(await region.start(1, FORGETFUL, seeds));
     await untilCurrent(first);

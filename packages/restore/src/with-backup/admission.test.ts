@@ -229,7 +229,7 @@ test("a revoked host learns so from the store, and is unready only while it is a
   };
   write(A, revocationOf(B));
   watchAt(A);
-  await expect.poll(async () => hasRevocationNotice(objects, cluster, B)).toBe(true);
+  await expect.poll(async () => hasRevocationNotice(objects, cluster, B), { message: "the notice" }).toBe(true);
   const watch = watchAt(B);
   await expect.poll(() => watch.fault).toContain("revoked");
   expect(watch.whyUnready).toBeUndefined();

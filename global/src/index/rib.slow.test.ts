@@ -298,8 +298,9 @@ test("an operator can edit the file of switches, and invalid content changes not
 test("the file works again after it was deleted and written with the same content", async () => {
   const { files } = start();
   const path = join(dir, "switches.json");
-  const follows = async (...features: readonly string[]): Promise<void> =>
-    expect.poll(() => files.switches.features).toEqual(features);
+  const follows = async (...features: readonly string[]): Promise<void> => {
+    await expect.poll(() => files.switches.features).toEqual(features);
+  };
   writeFileSync(path, '{"features": ["probe"]}');
   await follows("probe");
   rmSync(path);

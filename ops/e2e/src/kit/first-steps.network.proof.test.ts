@@ -7,10 +7,11 @@ test("traffic leaves a shared host while it is cut off or without power", needsR
   const fleet = await Fleet.start({ ...TWO_REGIONS, network: "real" });
   onTestFinished(async () => fleet.stop());
   const [near, far] = [fleet.host("iad-2"), fleet.host("fra-1")];
-  const expectAnswer = async ({ ip }: Host): Promise<void> =>
-    expect
+  const expectAnswer = async ({ ip }: Host): Promise<void> => {
+    await expect
       .poll(async () => addressesAt(fleet.host("iad-1"), "hello"), { timeout: 90_000, interval: 250 })
       .toEqual([ip]);
+  };
   for (const { registrar } of [near, far]) registrar.add("hello");
   await expectAnswer(near);
   await fleet.cutOff([near]);

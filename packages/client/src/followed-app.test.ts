@@ -1,5 +1,6 @@
 /** Which agent a followed app listens to, and the age that it reports. The agents are scripted, and the clock is simulated. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { AVOID_SLOW_FOR_MS } from "./better-agent.js";
 import { followApp, type LiveApp } from "./followed-app.js";
 import { Transit, UNREPORTED_MS } from "./list-age.js";
 import { connect } from "./patina.js";
@@ -22,6 +23,8 @@ class Agent {
   /** `down`, or a status to refuse every request with. */
   fault: "down" | number | undefined;
   refusesWatches = false;
+  /** Requests wait for this, as they do while a link is down. */
+  linkUp = Promise.resolve();
   /** False for an agent of 0.4.0. */
   hasAges = true;
   readonly asked = { watch: 0, endpoints: 0 };
@@ -96,7 +99,9 @@ class Agent {
 async function follow(...agents: readonly Agent[]): Promise<LiveApp> {
   const fetch = async (text: string, { signal }: RequestInit): Promise<Response> => {
     const url = new URL(text);
-    return Promise.resolve(agents[Number(url.port) - 1]?.answer(url, signal) ?? Response.error());
+    const agent = agents[Number(url.port) - 1];
+    await agent?.linkUp;
+    return agent?.answer(url, signal) ?? Response.error();
   };
   const urls = agents.map((_, at) => `http://agent.test:${at + 1}`);
   const following = followApp(connect(urls, { fetch, onRetry: () => undefined }), "web");
@@ -171,6 +176,20 @@ test.each<[string, Knowledge, Knowledge]>([
   expect([idsOf(app), a.asked.watch, b.asked.watch]).toEqual([own.machines.join(), 1, 0]);
   expect(b.asked.endpoints).toBeGreaterThan(10);
   expect(b.asked.endpoints).toBeLessThan(120_000 / SEARCH_EVERY_MAX_MS + 3);
+});
+
+test("on a flapping host, a followed app keeps the list that has the local machine", async () => {
+  const [own, peer] = [new Agent({ machines: ["iad-local", "iad-peer"] }), new Agent({ machines: ["iad-peer"] })];
+  const app = await follow(own, peer);
+  for (let flap = 0; flap < 10; flap++) {
+    peer.linkUp = new Promise((resolve) => setTimeout(resolve, 9000));
+    await pass(4000);
+    own.learn(cutOff(["iad-local", "iad-peer"]));
+    await pass(10_000);
+    expect(idsOf(app)).toBe("iad-local,iad-peer");
+  }
+  await pass(AVOID_SLOW_FOR_MS + SEARCH_EVERY_MAX_MS);
+  expect(idsOf(app)).toBe("iad-peer");
 });
 
 test("of two agents with the same gaps, the much younger one is followed, unless it refuses watches", async () => {

@@ -19,6 +19,7 @@ export class Scout {
   #watchedList: Listing = {};
   /** This scout's own search schedule. It depends on the list's gaps, such as a missing region, and so tracks them. */
   readonly #timer = new SearchTimer();
+  readonly #lastSlowMs = new Map<string, number>();
 
   constructor(probes: AgentProbes) {
     this.#probes = probes;
@@ -35,7 +36,13 @@ export class Scout {
    * the client's list of agents, its timeouts and its abort signal.
    */
   async searchUntilAborted(caller: Caller, url: string, moveTo: (betterUrl: string) => void): Promise<void> {
-    const search = { caller, probes: this.#probes, urlInUse: url, watchedList: () => this.#watchedList };
+    const search = {
+      caller,
+      probes: this.#probes,
+      urlInUse: url,
+      watchedList: () => this.#watchedList,
+      lastSlowMs: this.#lastSlowMs,
+    };
     const isAborted = (): boolean => caller.signal?.aborted === true;
     while (!isAborted()) {
       // The timer must not keep the process alive if the user abandons the watch. Browsers have no `unref`.

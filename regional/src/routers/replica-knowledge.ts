@@ -4,12 +4,8 @@
  */
 import type { Daemon } from "@patina/daemon";
 
-type Agent = Pick<Daemon, "freshness" | "hasCaughtUpWith" | "replica" | "members" | "nodeId" | "database">;
+export type Agent = Pick<Daemon, "freshness" | "hasCaughtUpWith" | "replica" | "members" | "nodeId" | "database">;
 export type Peer = ReturnType<Agent["members"]>[number];
-
-export function isUpToDate(agent: Agent): boolean {
-  return agent.replica.may("count-as-current");
-}
 
 /** The roster lists the region's members whether they are running or not. */
 export function isSoleMember(agent: Agent): boolean {
@@ -18,7 +14,7 @@ export function isSoleMember(agent: Agent): boolean {
 
 /**
  * Whether this worker knows, for each other member, either that it has that member's writes or that they are late.
- * Until then, `isUpToDate` may be true only because the worker has just started, and has not noticed any lag yet.
+ * Until then, the replica may count as current only because the worker has just started, and has noticed no lag yet.
  */
 export function isLagMeasured(agent: Agent, runningPeers: readonly Peer[]): boolean {
   const isMeasured = (node: string): boolean => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node);

@@ -5,14 +5,12 @@
  * the setting: after a start, and whenever its replica has been stale.
  */
 import { isUpFor, type Rng } from "@patina/base";
-import { isLagMeasured, isSoleMember, isUpToDate, type Peer } from "./replica-knowledge.js";
+import { type Agent, isLagMeasured, isSoleMember, type Peer } from "./replica-knowledge.js";
 
 /** How many peers one check asks. */
 const PEERS_ASKED_MAX = 4;
 /** How often the peers are asked again. A new router announces itself to only some workers, so the others must ask. */
 const CHECK_EVERY_MS = 5000;
-
-type Agent = Parameters<typeof isUpToDate>[0];
 
 export class StandaloneDecision {
   readonly #agent: Agent;
@@ -35,7 +33,7 @@ export class StandaloneDecision {
 
   /** Updates the decision, and returns the peers to ask for routers. If there are any, `finishCheck` must follow. */
   review(nowMs: number): readonly Peer[] {
-    if (!isUpToDate(this.#agent)) {
+    if (!this.#agent.replica.may("count-as-current")) {
       // Routers may have been added while this worker was out of touch, so earlier responses no longer count.
       this.#recheckAtMs = undefined;
       this.#isConfirmed = false;
@@ -53,7 +51,7 @@ export class StandaloneDecision {
   finishCheck(hasAnyResponded: boolean, nowMs: number): void {
     const peers = this.#peersAtCheck ?? [];
     this.#peersAtCheck = undefined;
-    if (!hasAnyResponded || !isUpToDate(this.#agent)) return;
+    if (!hasAnyResponded || !this.#agent.replica.may("count-as-current")) return;
     // A worker that has just caught up with one peer may not have noticed yet that it is cut off from the others.
     if (this.#recheckAtMs === undefined && !isLagMeasured(this.#agent, peers)) return;
     this.#recheckAtMs = nowMs + CHECK_EVERY_MS;

@@ -98,6 +98,7 @@ export class WriteHistory {
     // Two workers of three are a majority, which does not wait for the third.
     if (reached.length > 1 && host.disk.refusesAll !== true) return false;
     // A worker that such a majority has recorded as dead no longer counts, even if the majority then breaks up.
+    // The survivor cannot tell it from a host without power, for which it must not wait.
     if (host.process?.database.members.departure(writer.disk.nodeId)?.how === "dead") return false;
     return writer.process !== undefined || hasNoticed;
   }

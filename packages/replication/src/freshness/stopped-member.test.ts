@@ -52,3 +52,13 @@ test("removing the member ends the wait", () => {
   net.run(2000);
   expect(survivor.agent.freshness).toEqual(FRESH);
 });
+
+test("a third member that is recorded as dead does not count again when the second stops", () => {
+  net.add(3, new ModelDatabase(3, { isEnlisting: true }));
+  net.run(10_000);
+  net.remove(3);
+  net.run(120_000);
+  expect(survivor.database.members.departure(idOf(3))?.how).toBe("dead");
+  writeAndStop("delivered");
+  expect(survivor.agent.freshness).toEqual(FRESH);
+});

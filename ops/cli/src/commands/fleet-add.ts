@@ -94,7 +94,7 @@ function hostSeededOnlyBy(added: FleetHost, { machines }: FleetPlan): FleetHost 
 /** A failure is only reported, because the host that the operator asked for has joined. */
 async function deliverSeed(fleet: FleetDir, machine: FleetHost, { sshUser = "root" }: SshFlags): Promise<void> {
   if (!admitToDelivery(machine)) return;
-  note(`Updating ${machine.name}, so that it has the new host as a seed. Its agent may restart.`);
+  note(`Updating ${machine.name}, so that it has the new host as a seed.`);
   const failure = await prepareAndJoin(
     { machine, file: await joinBundleFor(fleet, fleet.read(), machine, false) },
     sshUser,

@@ -64,6 +64,15 @@ async function untilWell(): Promise<void> {
   await site.eventually("patina status", /iad +3 of 3[^]*global +4 of 4/);
 }
 
+async function expectSeedWithoutRestart(): Promise<void> {
+  const first = site.host("iad-1");
+  expect(await first.run("grep ^seeds /etc/patina/iad.toml")).toContain("iad-2.internal");
+  const startedUsAt = async (name: string): Promise<number> =>
+    Number(await site.host(name).run("systemctl show --value -p ExecMainStartTimestampMonotonic patina-regional@iad"));
+  // The hosts share one kernel, and therefore one monotonic clock.
+  expect(await startedUsAt("iad-1")).toBeLessThan(await startedUsAt("iad-2"));
+}
+
 async function useSharedHost(): Promise<void> {
   const host = site.host("iad-3");
   await site.expectSeparated("iad-3", "iad");
@@ -119,6 +128,7 @@ test(
 
     expect(open(`../guide/${ONE_REGION}`).left.slice(0, COMMANDS_MAX)).toContain(`curl -fsS ${PROXY}`);
     await follow(ONE_REGION, /Welcome to nginx/, /iad +3 of 3/, /started +iad-2/);
+    await expectSeedWithoutRestart();
     expect(await site.host("iad-1").run("patina status && patina apps resolve hello")).toMatch(/iad +3 of 3[^]*iad-2/);
     // HAProxy's main process stays root, and its child serves the requests.
     const uids = await site.host("iad-1").run("for pid in $(pidof haproxy); do grep ^Uid /proc/$pid/status; done");

@@ -22,12 +22,14 @@ export interface Installed {
   readonly config: string;
   /** The configuration was changed by hand since it was written, and stays as it is. */
   readonly isKept: boolean;
-  /** The configuration differs from the previous one, so a running agent needs a restart. */
+  /** The configuration has changed in a way for which a running agent needs a restart. */
   readonly isNew: boolean;
 }
 
 const CHECKSUM_HEADER = "# Written by `patina join`, which replaces this file as long as nobody changes it: ";
 const EVERY_IPV4_ADDRESS = /^address = "0\.0\.0\.0:/gm;
+const SEEDS_LINE = /^seeds = .*$/m;
+const ADVERTISED_ADDRESS = /^advertise = (".*")$/m;
 const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
 export function installJoinBundle(bundle: JoinBundle, directories: Directories): Installed {
@@ -59,11 +61,32 @@ function installConfig({ cluster, config }: JoinBundle, { etc, data }: Directori
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   if (before !== undefined && isEditedByHand(before)) return { config: path, isKept: true, isNew: false };
   const text = config.replaceAll(DIR_PLACEHOLDERS.etc, etc).replaceAll(DIR_PLACEHOLDERS.data, data);
-  const forIpv4 = withChecksum(text);
-  const forBothFamilies = withChecksum(text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:'));
-  writePublic(path, servesIpv6() ? forBothFamilies : forIpv4);
-  // A change of only the IP family does not count as new, so that renewing keys never restarts the agent.
-  return { config: path, isKept: false, isNew: before !== forIpv4 && before !== forBothFamilies };
+  writePublic(path, withChecksum(servesIpv6() ? forBothFamilies(text) : text));
+  return { config: path, isKept: false, isNew: before === undefined || needsRestart(before, text) };
+}
+
+function forBothFamilies(text: string): string {
+  return text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:');
+}
+
+/** A restart interrupts the agent's clients, so a change of IP family, or a further seed, waits for the next start. */
+function needsRestart(installed: string, text: string): boolean {
+  const compared = gainsFellowSeeds(installed, text) ? text.replace(SEEDS_LINE, () => seedsLineOf(installed)) : text;
+  return installed !== withChecksum(compared) && installed !== withChecksum(forBothFamilies(compared));
+}
+
+/**
+ * Whether the host keeps all its seeds and is a seed itself, so that the added hosts will contact it. Another host may
+ * depend on the new seeds to find its cluster.
+ */
+function gainsFellowSeeds(installed: string, text: string): boolean {
+  const oldSeeds = seedsLineOf(installed).match(/"[^"]*"/g) ?? [];
+  const ownAddress = ADVERTISED_ADDRESS.exec(text)?.[1];
+  return ownAddress !== undefined && [ownAddress, ...oldSeeds].every((seed) => seedsLineOf(text).includes(seed));
+}
+
+function seedsLineOf(text: string): string {
+  return SEEDS_LINE.exec(text)?.[0] ?? "";
 }
 
 /**

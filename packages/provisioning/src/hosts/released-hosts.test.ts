@@ -6,6 +6,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { must } from "@patina/base";
 import { loadConfig } from "@patina/daemon";
 import { globalConfigSchema } from "@patina/global";
 import { regionalConfigSchema } from "@patina/regional";
@@ -140,4 +141,21 @@ test("an interrupted renewal leaves usable keys, and the next join removes its s
 
   installJoinBundle(await readJoinBundle(at("router-1.machine")), { etc: at("etc"), data: at("data") });
   expect([readdirSync(keys), await installedCertificate("global")]).toEqual([names, certificate]);
+});
+
+test("a further seed is installed without a restart, unlike a replaced seed or another setting", async () => {
+  unpack(released.standalone);
+  const fleet = new FleetDir(at("patina-fleet"));
+  const plan = fleet.read();
+  const first = must(plan.machines[0], "a host");
+  const restartsWith = async (peers: readonly string[], locations = plan.locations): Promise<boolean> => {
+    const machines = [first, ...peers.map((name) => ({ cluster: "iad", name, address: name }))];
+    const bundle = await joinBundleFor(fleet, { ...plan, machines, locations }, first);
+    return installJoinBundle(bundle, { etc: at("etc"), data: at("data") }).isNew;
+  };
+  await restartsWith([]);
+  expect(await restartsWith(["iad-2"])).toBe(false);
+  expect(loadConfig(at("etc/iad.toml"), {}, regionalConfigSchema).gossip.seeds).toContain("iad-2:7946");
+  expect(await restartsWith(["iad-3"])).toBe(true);
+  expect(await restartsWith(["iad-3", "iad-4"], { iad: { lat: 1, lon: 2 } })).toBe(true);
 });

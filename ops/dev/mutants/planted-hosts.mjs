@@ -30,6 +30,12 @@ export const PLANTED_DEMOTIONS = [
     to: "leasesMs: 0",
   },
   {
+    name: "demotion: unknown leases count as valid where no worker is demoted",
+    file: "regional/src/machines/lease-states.ts",
+    from: "areUnknown || isAmongLapses",
+    to: "areUnknown && isAmongLapses",
+  },
+  {
     name: "demotion: a minority revives hosts that it has declared dead",
     file: "packages/endpoints/src/host-presences.ts",
     from: 'if (previousPresence !== "silent") return true;',

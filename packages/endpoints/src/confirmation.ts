@@ -41,6 +41,14 @@ export class UnconfirmedWorkerDetector {
     return isTooMany ? new Map<string, Unconfirmed>() : unconfirmed;
   }
 
+  /**
+   * The running peers whose leases count as expired for now, as of the last `evaluate`. No limit on their number is
+   * needed, because this only prolongs their absence by a few seconds.
+   */
+  withUnknownLeases(peers: readonly Peer[], nowMs: number): Peer[] {
+    return peers.filter(({ node, state }) => state !== "dead" && this.#troubles.get(node)?.mayHaveLostLeases(nowMs));
+  }
+
   #forgetFormerPeers(peers: readonly Peer[]): void {
     const currentNodes = new Set(peers.map(({ node }) => node));
     for (const node of this.#troubles.keys()) if (!currentNodes.has(node)) this.#troubles.delete(node);

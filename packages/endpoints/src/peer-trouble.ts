@@ -56,8 +56,8 @@ export class PeerTrouble {
   #isLagging = false;
   /** When the peer was last seen dead. Cleared once its changes up to that time have arrived. */
   #deadAtMs: number | undefined;
-  /** Whether this process has replaced one that was declared dead. */
-  readonly #hasRestarted: boolean;
+  /** Whether this process has replaced one that was declared dead. Cleared together with `#deadAtMs`. */
+  #hasRestarted: boolean;
   #isOutOfContact = false;
   /** When its last loss of contact ended. Set until it has been steady for long enough. */
   #backAtMs: number | undefined;
@@ -92,6 +92,11 @@ export class PeerTrouble {
     return isSteady && isUpToDate;
   }
 
+  /** Whether the peer may just have rebooted, and this agent is still waiting to learn the state of its leases. */
+  mayHaveLostLeases(nowMs: number): boolean {
+    return this.#hasRestarted && nowMs - (this.#deadAtMs ?? -Infinity) < CONFIRMATION.leasesMs;
+  }
+
   #updateLag({ node, isLate }: Peer, observer: Observer, nowMs: number): void {
     if (!isLate) {
       this.#lateSinceMs = undefined;
@@ -107,9 +112,10 @@ export class PeerTrouble {
   #updateReturn({ node, state }: Peer, observer: Observer, nowMs: number): void {
     if (state === "dead") this.#deadAtMs = nowMs;
     if (state === "dead" || this.#deadAtMs === undefined) return;
-    const mayWaitForLeases = this.#hasRestarted && nowMs - this.#deadAtMs < CONFIRMATION.leasesMs;
-    if (mayWaitForLeases && observer.awaitsLeasesOf?.(node) === true) return;
-    if (observer.hasCaughtUpWith(node, this.#deadAtMs)) this.#deadAtMs = undefined;
+    if (this.mayHaveLostLeases(nowMs) && observer.awaitsLeasesOf?.(node) === true) return;
+    if (!observer.hasCaughtUpWith(node, this.#deadAtMs)) return;
+    this.#deadAtMs = undefined;
+    this.#hasRestarted = false;
   }
 
   #updateFlapping({ state, isLate }: Peer, observer: Observer, nowMs: number): void {

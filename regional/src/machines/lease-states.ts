@@ -8,6 +8,7 @@ import {
   isAmongLapses,
   type MachineRow,
   type OutOfService,
+  type Peer,
   type RegistrarState,
   parseRegistrarReport,
   rowPrefix,
@@ -37,6 +38,8 @@ export class LeaseStates {
    * expiry, for example on a full disk, reports the expiry directly to its peers.
    */
   #unwrittenExpiries: ReadonlyMap<string, readonly string[]> = new Map();
+  /** The workers that may just have rebooted. All their leases count as expired until their real state has arrived. */
+  #withUnknownLeases: ReadonlySet<string> = new Set();
 
   constructor(database: HostAgent["database"], workers: Workers) {
     this.#database = database;
@@ -87,9 +90,10 @@ export class LeaseStates {
   /** Returns the worker's leases from the database, with the unwritten expiries applied. */
   leasesOf(worker: string): RegistrarState[] {
     const namesReportedExpired = this.#unwrittenExpiries.get(worker) ?? [];
+    const areUnknown = this.#withUnknownLeases.has(worker);
     return this.#database.registrars
       .of(worker)
-      .map((it) => (isAmongLapses(it.source, namesReportedExpired) ? { ...it, isLapsed: true } : it));
+      .map((it) => (areUnknown || isAmongLapses(it.source, namesReportedExpired) ? { ...it, isLapsed: true } : it));
   }
 
   invalidate(worker: string): void {
@@ -109,6 +113,16 @@ export class LeaseStates {
     this.#unwrittenExpiries = after;
     const workers = new Set([...before.keys(), ...after.keys()]);
     const changed = [...workers].filter((worker) => before.get(worker)?.join() !== after.get(worker)?.join());
+    for (const worker of changed) this.invalidate(worker);
+    return changed;
+  }
+
+  /** Returns the workers whose leases have become unknown or known. */
+  setUnknownLeases(peers: readonly Peer[]): string[] {
+    const before = this.#withUnknownLeases;
+    const after = new Set(peers.flatMap(({ node, worker }) => (this.#representsWorker(node, worker) ? worker : [])));
+    this.#withUnknownLeases = after;
+    const changed = [...before, ...after].filter((worker) => before.has(worker) !== after.has(worker));
     for (const worker of changed) this.invalidate(worker);
     return changed;
   }

@@ -19,6 +19,7 @@ import {
   NO_WORKER,
   administrativeExclusion,
   type OutOfService as ReasonsToAvoid,
+  type Peer,
   type RegistrarState,
   type Unconfirmed,
   WHOLE_REGION,
@@ -131,6 +132,12 @@ export class MachineAvailability {
   /** Records the lease expiries that agents could not write to the database, for example on a full disk. */
   setUnwrittenExpiries(leasesByNode: ReadonlyMap<string, readonly string[]>): void {
     const changed = this.#leases.setUnwrittenExpiries(leasesByNode);
+    if (changed.length > 0) this.#notify(changed);
+  }
+
+  /** Records the peers that may have lost their leases in a reboot. */
+  setUnknownLeases(peers: readonly Peer[]): void {
+    const changed = this.#leases.setUnknownLeases(peers);
     if (changed.length > 0) this.#notify(changed);
   }
 

@@ -40,7 +40,9 @@ export class UnconfirmedWorkers {
       hasCaughtUpWith: (node: string, untilMs: number) => this.#daemon.hasCaughtUpWith(node, untilMs),
       awaitsLeasesOf: (node: string) => this.#awaitsLeasesOf(node),
     };
-    const unconfirmed = this.#confirmation.evaluate(peers, ownState, this.#daemon.now().monotonicMs);
+    const nowMs = this.#daemon.now().monotonicMs;
+    const unconfirmed = this.#confirmation.evaluate(peers, ownState, nowMs);
+    this.#availability.setUnknownLeases(this.#confirmation.withUnknownLeases(peers, nowMs));
     if (this.#availability.noteUnconfirmed(unconfirmed))
       log.info({ unconfirmed: Object.fromEntries<Unconfirmed>(unconfirmed) }, "the unconfirmed workers have changed");
   }

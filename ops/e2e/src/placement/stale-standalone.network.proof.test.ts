@@ -131,8 +131,8 @@ describe("a standalone fleet", needsRealNetwork(), () => {
   test("does not revive the machine of a host that reboots without its registrar", async () => {
     const [peer, rebooted] = [fleet.host("iad-2"), fleet.host("iad-3")];
     const survivor = ["iad-2/file/web"];
-    // Peers demote a machine only in favour of one with the same kind of address, and the kit mixes names with IPs.
-    for (const host of others) host.registrar.add("web", { port: 9007, address: host.ip });
+    // One machine has a host name and the other an IP address, so demotion alone would not keep either out.
+    for (const host of others) host.registrar.add("web", { port: 9007 });
     await until("both are deployed", async () => portsIn(await listedAt(peer, "web")) === "9007", WITHIN_MS);
     await expect.poll(async () => idsAt(peer, "web"), { timeout: WITHIN_MS }).toHaveLength(2);
     await fleet.untilEqual("iad", WITHIN_MS);

@@ -90,6 +90,17 @@ test("the registered machines of a worker that was declared dead return only wit
   expect((await play(outage, "start b; wait 6s", "a")).lists.at(-1)).toContain("b/file/ok");
 });
 
+test.each([
+  { hosts: 2, rebooted: ["b"] },
+  { hosts: 5, rebooted: ["b", "c"] },
+])("that also holds if $rebooted of $hosts hosts are too many to demote", async ({ hosts, rebooted }) => {
+  const each = (verb: string): string => rebooted.map((name) => `${verb} ${name}`).join("; ");
+  const outage = `${each("register")}; wait 5s; ${each("crash")}; wait 40s`;
+  const { lists } = await play(outage, `${each("abandon")}; ${each("start")}; wait 20s`, "a", { hosts });
+  expect(lists.filter((it) => it.includes("/file/"))).toEqual([]);
+  expect((await play(outage, `${each("start")}; wait 6s`, "a", { hosts })).lists.at(-1)).toContain("b/file/ok");
+});
+
 test.each(SEEDS)(
   "a flapping worker stays out until its link has been steady for half a minute, with seed %i",
   async (seed) => {

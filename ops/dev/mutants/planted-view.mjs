@@ -17,10 +17,24 @@ export const PLANTED_VIEW = [
     test: "packages/features/src/dns/outdated-lists.test.ts",
   },
   {
+    name: "freshness: an idle member's response makes a stalled replica current",
+    file: "packages/replication/src/freshness/freshness-monitor.ts",
+    from: "RESUMING_ROUNDS = 3",
+    to: "RESUMING_ROUNDS = 0",
+    test: "packages/replication/src/freshness/freshness-monitor.test.ts",
+  },
+  {
+    name: "freshness: requests are served before the round that notices a stall",
+    file: "packages/daemon/src/timer-inputs.ts",
+    from: "this.#steps.queue.hasExclusiveWork && this.#agent.defersWrites",
+    to: "!this.#steps.queue.hasExclusiveWork || this.#agent.defersWrites",
+    test: "packages/daemon/src/proof/stalled-thread.slow.test.ts",
+  },
+  {
     name: "dns: a stalled agent resumes with its old lists",
     file: "packages/features/src/dns/heartbeat.ts",
-    from: "this.#stallEndedMs - ROUND_MARGIN_MS",
-    to: "-Infinity * ROUND_MARGIN_MS",
+    from: "CATCH_UP_MS_MAX = 3000",
+    to: "CATCH_UP_MS_MAX = 0",
     test: "packages/features/src/dns/outdated-lists.test.ts",
   },
   {

@@ -31,16 +31,16 @@ export class TimerInputs {
   }
 
   /**
-   * Delivers `marks`, and skips the queue if the queue is held. A user's long transaction, for example, holds the queue
-   * so that nothing else writes. The agent must still notice meanwhile that its replica is becoming stale, and
-   * measuring the lag writes nothing.
+   * Delivers `marks` ahead of the queue, because lookups are served while the queue waits, and must know that the
+   * replica has become stale. The queue waits during a user's long transaction, for example. After a step that has
+   * stalled the thread, it also yields to all the requests that have arrived meanwhile.
    */
   #measureReplicationLag(input: Input): void {
     // A restarted agent defers local writes until peers confirm that its database is not an old copy. Any timer may
-    // make the agent commit those writes, so in that state even `marks` must wait.
-    const skipsQueue = this.#steps.queue.hasExclusiveWork && !this.#agent.defersWrites;
-    if (skipsQueue) this.#steps.runNow(input);
-    else this.#steps.enqueue(input);
+    // make the agent commit those writes, so in that state even `marks` must wait for the database.
+    const mustWait = this.#steps.queue.hasExclusiveWork && this.#agent.defersWrites;
+    if (mustWait) this.#steps.enqueue(input);
+    else this.#steps.runNow(input);
   }
 
   /**

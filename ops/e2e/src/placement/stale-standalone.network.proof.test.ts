@@ -111,14 +111,18 @@ describe("a standalone fleet", needsRealNetwork(), () => {
     await until("its lists are complete", async () => (await listedAt(own, "web")).complete, WITHIN_MS);
   });
 
-  test("answers a DNS query that waited for a frozen agent with the new machines", async () => {
+  test("calls no old list current after its agent was frozen, and keeps that list out of the DNS", async () => {
     await srv("web.patina.internal");
     own.freeze();
     const thawMs = performance.now() + FROZEN_MS;
     await deploy(["web"], 9004);
     await until("the fault is over", () => performance.now() > thawMs, WITHIN_MS);
     const answer = srv("web.patina.internal");
+    const first = listedAt(own, "web");
     own.thaw();
+    const lists = [await first];
+    while (portsIn(lists.at(-1)) !== "9004") lists.push(await listedAt(own, "web"));
+    expect(lists.slice(0, -1).filter(({ complete }) => complete)).toEqual([]);
     expect(portsIn(await answer)).toBe("9004");
   });
 

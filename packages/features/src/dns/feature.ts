@@ -81,10 +81,8 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       },
       view, // Supplies the apps' machines.
       nowMs: monotonicMs,
-      hasCaughtUp: (untilMs) =>
-        daemon
-          .members()
-          .every(({ nodeId, state }) => !isUpFor("presence", state) || daemon.hasCaughtUpWith(nodeId, untilMs)),
+      isCatchingUp: () =>
+        !daemon.replica.may("count-as-current") && daemon.members().some(({ state }) => isUpFor("presence", state)),
       ownRegion,
       ownLists,
       // Rewrites addresses for other hosts: this host's name may resolve to a loopback address, which they cannot use.

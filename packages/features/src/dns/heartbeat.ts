@@ -1,6 +1,7 @@
 /**
  * Decides when the main thread tells the DNS thread that its cache may be served. That is normally every second. After
- * a stall, however, the replica lacks whatever its peers wrote meanwhile, so the DNS stays silent a little longer.
+ * a stall, however, the replica is stale until its peers' writes have arrived. A DNS reply cannot say so, and would be
+ * cached, so the DNS stays silent a little longer.
  */
 import { everySeconds, type Stop } from "@patina/system";
 import { STALLED_AFTER_MS } from "./protocol.js";
@@ -8,13 +9,11 @@ import { STALLED_AFTER_MS } from "./protocol.js";
 /** The longest wait for the peers' writes after a stall. An agent that cannot catch up must still answer. */
 const CATCH_UP_MS_MAX = 3000;
 const CHECK_EVERY_MS = 20;
-/** The first round of lag measurement after a stall may begin just before the first heartbeat is due. */
-const ROUND_MARGIN_MS = 1000;
 
 export interface HeartbeatOptions {
   readonly nowMs: () => number;
-  /** Whether the replica has everything that its running peers wrote before this time. */
-  readonly hasCaughtUp?: (untilMs: number) => boolean;
+  /** Whether the replica is not current, and a running peer may supply what it lacks. */
+  readonly isCatchingUp?: () => boolean;
 }
 
 export class Heartbeat {
@@ -50,7 +49,7 @@ export class Heartbeat {
     if (nowMs - this.#lastRunMs >= STALLED_AFTER_MS) this.#stallEndedMs = nowMs;
     this.#lastRunMs = nowMs;
     const mayWait = nowMs - this.#stallEndedMs < CATCH_UP_MS_MAX;
-    if (mayWait && this.#options.hasCaughtUp?.(this.#stallEndedMs - ROUND_MARGIN_MS) === false)
+    if (mayWait && this.#options.isCatchingUp?.() === true)
       this.#nextCheck = setTimeout(() => this.beatSoon(), CHECK_EVERY_MS);
     else this.#send();
   }

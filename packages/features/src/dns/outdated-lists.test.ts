@@ -9,13 +9,13 @@ import { questionFor, Tiers } from "./testing/tiers.js";
 
 /** Returns once the main thread has resumed after a stall, and has repeatedly found its replica behind. */
 async function askAfterStall() {
-  const agent = { nowMs: monotonicMs(), currentAtMs: monotonicMs(), checks: 0 };
-  const hasCaughtUp = (untilMs: number): boolean => {
+  const agent = { nowMs: monotonicMs(), isStale: true, checks: 0 };
+  const isCatchingUp = (): boolean => {
     agent.checks++;
-    return agent.currentAtMs >= untilMs;
+    return agent.isStale;
   };
   const tiers = new Tiers().run("web", "iad", ["10.0.0.1"]);
-  const worker = await tiers.atWorker({}, { nowMs: () => agent.nowMs, hasCaughtUp });
+  const worker = await tiers.atWorker({}, { nowMs: () => agent.nowMs, isCatchingUp });
   await worker.find("web");
   agent.nowMs += 25_000;
   const answer = worker.find("web");
@@ -26,7 +26,7 @@ async function askAfterStall() {
 test("after a stall, a query waits for the writes that the replica has missed", async () => {
   const { agent, tiers, answer } = await askAfterStall();
   tiers.run("web", "iad", ["10.0.0.2"]);
-  agent.currentAtMs = agent.nowMs;
+  agent.isStale = false;
   expect(await answer).toBe("10.0.0.2");
 });
 

@@ -155,6 +155,19 @@ test("a process that stood still is stale until the others have answered", () =>
   expect(agent.freshness.stalled).toEqual([]);
 });
 
+test("a process that stood still stays stale until it has the writes that an idle member has", () => {
+  net.run(500);
+  const [host, beganMs] = [must(net.hosts.get(address(1)), "a host"), net.nowMs];
+  net.hosts.delete(address(1));
+  writeFor(3, 3);
+  net.hosts.set(address(1), host);
+  net.loses = (_from, frame) => isChange(frame);
+  net.give(address(1), { kind: "wake", timer: { kind: "marks" } });
+  net.run(100);
+  expect([...freshnessAt(1).late.keys()]).toEqual([idOf(3)]);
+  expect(freshnessAt(1).staleSinceMs).toBeLessThanOrEqual(beganMs);
+});
+
 test("a process that stood still reports no stall of a member that has long been dead", () => {
   const { agent, database } = must(net.hosts.get(address(1)), "a host");
   database.members = { ...database.members, voters: () => [1, 2, 3].map(idOf) };

@@ -27,6 +27,11 @@ type MarkFrame = Extract<Frame, { kind: "mark" }>;
  * member double still reveals the partition.
  */
 const SAMPLE_MARGIN = 2;
+/**
+ * For this long after a pause, a running member's lag is this replica's fault. The responses of the idle members would
+ * otherwise make the replica current while a busy member's writes are still missing.
+ */
+const RESUMING_ROUNDS = 3;
 
 export class FreshnessMonitor {
   /**
@@ -42,6 +47,7 @@ export class FreshnessMonitor {
   readonly #lagReports = new LagReports();
   #freshness: Freshness = FRESH;
   #lastRoundMs = 0;
+  #pauseEndedMs = -Infinity;
   #lastSnapshotPieceMs = -Infinity;
   /** Earlier values of `database.held.revision`, for finding the recent writers. Infinity finds none. */
   #revisionAtLastRound = Infinity;
@@ -93,7 +99,10 @@ export class FreshnessMonitor {
     this.#members.update(this.freshness, nowMs);
     this.#expireReports(nowMs);
     this.#members.advanceWatermarks(nowMs);
-    if (wasPaused) this.#members.discountPause(nowMs - dueMs, nowMs);
+    if (wasPaused) {
+      this.#members.discountPause(nowMs - dueMs, nowMs);
+      this.#pauseEndedMs = nowMs;
+    }
 
     const requests = this.#sendRequests(nowMs, wasPaused ? dueMs : undefined);
     this.#lastRoundMs = nowMs;
@@ -296,6 +305,7 @@ export class FreshnessMonitor {
       refusesWrites: this.#agent.database.refusesWrites === true,
       isReplicaStale: this.freshness.staleSinceMs !== undefined,
     };
+    const isResuming = nowMs - this.#pauseEndedMs < RESUMING_ROUNDS * this.#roundLengthMs;
     const late: LateMember[] = [];
     for (const [node, watermark] of this.#members.watermarks) {
       if (scope === "already-late" && !this.freshness.late.has(node)) continue;
@@ -306,6 +316,7 @@ export class FreshnessMonitor {
         currentAtMs: watermark.currentAtMs ?? watermark.assumedMs,
         kind: this.#members.reachabilityOf(node, watermark),
         isOffered: couldHaveFetchedElsewhere(watermark, circumstances),
+        wasMissedInPause: isResuming && this.#members.askable.has(node),
         isStalled: msWithoutProgress >= this.#agent.config.stalledAfterMs * this.slowdown,
       });
     }

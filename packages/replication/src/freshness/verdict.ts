@@ -55,6 +55,8 @@ export interface LateMember {
   readonly currentAtMs: number;
   /** Whether a third member has the writes that are missing here, so that this agent could have fetched them. */
   readonly isOffered: boolean;
+  /** Whether the member is running, and this process has just been paused, which explains the lag. */
+  readonly wasMissedInPause?: boolean;
   /** Whether nothing has arrived from the member for a long time. */
   readonly isStalled: boolean;
 }
@@ -75,8 +77,9 @@ export function verdictOf(
   counts: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
   // If so many members are late that this agent may be cut off, every late member makes the replica stale. Otherwise
-  // only those count whose missing writes this agent could have fetched from a third member.
-  const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter((it) => it.isOffered);
+  // only those count whose missing writes this agent could have fetched from a third member, or missed in a pause.
+  const isOwnFault = (member: LateMember): boolean => member.isOffered || member.wasMissedInPause === true;
+  const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter(isOwnFault);
   const isStale = causesOfStaleness.length > 0;
   const stalled = lateMembers.filter((member) => member.isStalled && isStallReported(member, isStale));
   // This agent is probably at fault if a stalled member's writes did reach a third member, or if most members are

@@ -181,3 +181,11 @@ test.each<[string, RegionPart, readonly InstanceRow[], string, string]>([
     expected,
   );
 });
+
+test("a worker that its region finds late, but not dead, applies the expiries and renewals of its own leases", () => {
+  const machines = [row("self/file/web", "self"), row("self/docker/web", "self"), row("other/file/web")];
+  const told = partOf(machines, { late_workers: ["self"], out: { registrars: ["other/file/", "self/docker/"] } });
+  const own = partOf(machines, { out: { registrars: ["self/file/"] } });
+  const knowledge = { worker: "self", rules: defaultEndpointRules, own, hasWritten: () => false };
+  expect(withLocalCorrections(told, knowledge).out?.registrars).toEqual(["other/file/", "self/file/"]);
+});

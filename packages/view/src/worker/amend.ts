@@ -17,15 +17,14 @@ export function withLocalCorrections(relayed: AppState, knowledge: LocalKnowledg
   let state = withOwnWrites(relayed, knowledge);
   if (worker === undefined) return state;
 
-  // 2. If the region wrongly lists the worker as down, mark the worker as up. The worker's own replica then decides
-  // which leases on its machines have expired.
+  // 2. If the region wrongly lists the worker as down, mark the worker as up.
   const isWronglyDown = isListedAsDown(state, worker) && !isTakenOutOfService(state, inReplica, worker);
-  if (isWronglyDown) {
-    state = withWorkerUp(state, worker);
-    state = withOwnLeases(state, worker, inReplica);
-  }
+  if (isWronglyDown) state = withWorkerUp(state, worker);
 
-  // 3. The region may warn that it lacks the worker's latest writes. Step 1 has added them, so remove the warning.
+  // 3. A lease's expiry is a write too, so the worker's replica decides while its writes do not reach the region.
+  if (isWronglyDown || relayed.late_workers?.includes(worker) === true) state = withOwnLeases(state, worker, inReplica);
+
+  // 4. The region may warn that it lacks the worker's latest writes. They have now been added, so remove the warning.
   return withoutMissingWritesWarning(state, worker);
 }
 

@@ -64,6 +64,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   publish: (it) => it.synced && !it.stuck && (!it.full || !(it.lowerPeer || it.higherPeer)),
   "overrule-index": (it) => !it.stale && !it.gaps,
   coordinate: (it) => it.synced && !it.minority,
+  "attract-commands": (it) => it.synced && !it.minority && !it.stale && !it.full, // 0.5.0 has no such rule.
   "update-records": (it) => it.synced,
   sign: (it) => it.synced,
   "back-up": (it) => it.synced && !it.gaps && !it.full,
@@ -87,7 +88,14 @@ test.each(["superseded", "uneven"] as const)("%s forbids nothing itself, but is 
 test("a lone survivor stays ready, serves, signs and backs up, but claims nothing about the others", () => {
   const survivor = stateOf({ synced: true, stale: true, late: true, uneven: true, minority: true });
   const forbidden = ACTIONS.filter((action) => !survivor.may(action));
-  expect(forbidden).toEqual(["call-absent", "count-as-current", "overrule-index", "coordinate", "trust-heartbeats"]);
+  expect(forbidden).toEqual([
+    "call-absent",
+    "count-as-current",
+    "overrule-index",
+    "coordinate",
+    "attract-commands",
+    "trust-heartbeats",
+  ]);
 });
 
 test("the questions of a lookup never go through the members, even during a fault", () => {

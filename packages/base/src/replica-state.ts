@@ -73,6 +73,8 @@ export const FORBIDDEN_WHILE = {
   "overrule-index": ["stale", "incomplete"],
   /** Do the work that a cluster needs only once, and speak for the whole region. */
   coordinate: ["behind", "minority"],
+  /** Be the first choice of a command that any worker could answer, such as a drain. */
+  "attract-commands": ["behind", "minority", "stale", "unwritable"],
   /** Write what follows from the replica's rows, such as a name, an adoption, an expiry or a note of lost writes. */
   "update-records": ["behind"],
   /** Sign certificates, which requires knowing the revocations and members. */

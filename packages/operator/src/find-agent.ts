@@ -70,6 +70,16 @@ export async function findRegionAgent(fleet: Fleet, region: string): Promise<Pat
   return findAgent(agentsOf(fleet, region), `region ${region}`);
 }
 
+/** How well a worker can answer for its region. Higher is better. */
+export const FITNESS = { cutOffOrUnknown: 0, impaired: 1, fit: 2 } as const;
+
+/** Readiness does not tell, because a worker stays ready with a full disk or a closed gossip port. Never throws. */
+export async function fitnessOf(worker: PatinaClient): Promise<number> {
+  const state = await worker.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
+  if (state?.cut_off !== false) return FITNESS.cutOffOrUnknown;
+  return state.impaired === true ? FITNESS.impaired : FITNESS.fit;
+}
+
 export async function findRouter(fleet: Fleet): Promise<PatinaClient> {
   return findAgent(routersOf(fleet), "the global tier");
 }

@@ -17,7 +17,16 @@ export { clusterOfUrl, rememberClusterOfUrl, rememberPeersOf, upgradeToHttps } f
 export { type AgentDigest, digestsOf, doAllDigestsMatch, waitUntil, waitUntilConsistent } from "./consistency.js";
 export { checkIndex, type IndexCheck, isIndexCorrect, persistentIndexErrors, regionOfEntry } from "./index-check.js";
 export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.js";
-export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable, rememberEntryAgent } from "./find-agent.js";
+export {
+  findAgent,
+  findRegionAgent,
+  findRouter,
+  FITNESS,
+  fitnessOf,
+  isDenied,
+  isUnreachable,
+  rememberEntryAgent,
+} from "./find-agent.js";
 export {
   agentsOf,
   agentsOfCluster,

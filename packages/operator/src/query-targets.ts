@@ -6,7 +6,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findAgent, isDenied } from "./find-agent.js";
+import { findAgent, fitnessOf, isDenied } from "./find-agent.js";
 import { entryAgentOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, outOfReach } from "./fleet-file.js";
 
 /** How many workers are asked at once for their setup, which says whether the fleet is standalone or has routers. */
@@ -59,8 +59,10 @@ function targetsWithoutRouters(
   workers: readonly FleetAgent[],
   setups: readonly WorkerSetup[],
 ): QueryTargets {
-  // Put the workers that have responded first, beginning with those that are ready.
-  const respondingWorkers = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
+  // Put the workers that have responded first, beginning with the fittest of those that are ready.
+  const respondingWorkers = setups
+    .toSorted((a, b) => Number(b.isReady) - Number(a.isReady) || b.fitness - a.fitness)
+    .map(({ agent }) => agent);
   const chosen = { agents: [...new Set([...respondingWorkers, ...workers])], what: "the fleet" };
   if (setups.length === 0) return { kind: "workers", ...chosen };
   const regions = Object.values(fleet.regions).filter((agents) => agents.length > 0);
@@ -108,6 +110,7 @@ interface WorkerSetup {
   readonly agent: FleetAgent;
   readonly isStandalone: boolean;
   readonly isReady: boolean;
+  readonly fitness: number;
   readonly routers: readonly string[];
 }
 
@@ -115,11 +118,12 @@ interface WorkerSetup {
 async function setupsOf(workers: readonly FleetAgent[]): Promise<WorkerSetup[]> {
   const ask = async (agent: FleetAgent): Promise<WorkerSetup> => {
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
-    const [{ standalone, global }, { ready }] = await Promise.all([
+    const [{ standalone, global }, { ready }, fitness] = await Promise.all([
       client.call(API.getFleet),
       client.call(API.getReadiness),
+      fitnessOf(client),
     ]);
-    return { agent, isStandalone: standalone === true, isReady: ready, routers: global };
+    return { agent, isStandalone: standalone === true, isReady: ready, fitness, routers: global };
   };
   for (let first = 0; first < Math.min(workers.length, ASKED_MAX); first += ASKED_AT_ONCE) {
     const outcomes = await Promise.allSettled(workers.slice(first, first + ASKED_AT_ONCE).map(ask));

@@ -127,8 +127,8 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
   const { events } = parts.daemon;
   serve(app, API.getRegion, () => {
-    // `cut_off` warns that the response is unreliable: this agent reaches under half of its region, or is catching up.
-    return { ...regionState(parts), cut_off: !parts.daemon.replica.may("coordinate") };
+    const { replica } = parts.daemon;
+    return { ...regionState(parts), cut_off: !replica.may("coordinate"), impaired: !replica.may("attract-commands") };
   });
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {

@@ -6,8 +6,16 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, durationMs, messageOf } from "@patina/base";
-import { type Answer, API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
-import { agentsOf, findRegionAgent, type Fleet, mapLimited, rememberPeersOf } from "@patina/operator";
+import { type Answer, type API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
+import {
+  agentsOf,
+  findRegionAgent,
+  FITNESS,
+  fitnessOf,
+  type Fleet,
+  mapLimited,
+  rememberPeersOf,
+} from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
@@ -70,8 +78,8 @@ export interface OwnAgent {
 }
 
 /**
- * Returns an agent that can reach most of its region, so that a change made there replicates widely. Falls back to any
- * reachable agent.
+ * Returns an agent that can reach most of its region, so that a change made there replicates widely. Prefers one whose
+ * replica is current and writable, and falls back to any reachable agent.
  */
 export async function wellConnectedAgent(fleet: Fleet, region: string, ownAgent?: OwnAgent): Promise<PatinaClient> {
   const rankOf = (name: string): number => {
@@ -79,13 +87,15 @@ export async function wellConnectedAgent(fleet: Fleet, region: string, ownAgent?
     return ownAgent.isFirst === true ? -1 : 1;
   };
   const agents = agentsOf(fleet, region).toSorted((a, b) => rankOf(a.name) - rankOf(b.name));
+  let impaired: PatinaClient | undefined;
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: REQUEST_TIMEOUT_MS });
     // Errors are ignored here. If no agent qualifies, the fallback below reports them.
-    const state = await client.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
-    if (state?.cut_off === false) return client;
+    const fitness = await fitnessOf(client);
+    if (fitness === FITNESS.fit) return client;
+    if (fitness === FITNESS.impaired) impaired ??= client;
   }
-  return new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: REQUEST_TIMEOUT_MS });
+  return impaired ?? new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 /**

@@ -91,7 +91,14 @@ const removedWorker = named("RemovedWorker", () => z.object({ ...workerFields(),
 const regionState = named("Region", () =>
   z.object({
     ...regionFields(),
-    cut_off: z.boolean().optional().describe("Only for GET: true if this agent may be missing changes of its region."),
+    cut_off: z
+      .boolean()
+      .optional()
+      .describe("Only for GET: true if this agent is catching up, or reaches less than half of its region."),
+    impaired: z
+      .boolean()
+      .optional()
+      .describe(`Only for GET: true if this agent is cut off, has a stale replica, or cannot write. ${NEWER}`),
     ...drainProgressFields(),
   }),
 );

@@ -1,0 +1,38 @@
+/** Which worker gets a drain, or a query about a standalone fleet. A small server sends each agent's answers. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { findFleetAgent, type FleetAgent } from "@patina/operator";
+import { expect, onTestFinished, test } from "vitest";
+import { wellConnectedAgent } from "./draining.js";
+
+const STATES = {
+  healthy: { cut_off: false, impaired: false },
+  stale: { cut_off: false, impaired: true },
+  isolated: { cut_off: true, impaired: true },
+  "of 0.5.0": { cut_off: false },
+};
+type State = keyof typeof STATES;
+
+async function agentThatIs(state: State): Promise<FleetAgent> {
+  const body = JSON.stringify({ ready: true, standalone: true, global: [], ...STATES[state] });
+  const server = createServer((_, response) =>
+    response.writeHead(200, { "content-type": "application/json" }).end(body),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return { name: state, api: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+}
+
+test.each<[State[], State]>([
+  [["isolated", "stale", "healthy"], "healthy"],
+  [["stale", "of 0.5.0"], "of 0.5.0"],
+  [["isolated", "stale"], "stale"],
+  [["isolated"], "isolated"],
+])("of the workers %j, commands use the one that is %s", async (states, best) => {
+  const agents = await Promise.all(states.map(agentThatIs));
+  const fleet = { regions: { iad: agents }, global: [] };
+  const expected = agents.find(({ name }) => name === best)?.api;
+  expect((await wellConnectedAgent(fleet, "iad")).url).toBe(expected);
+  expect((await findFleetAgent(fleet)).url).toBe(expected);
+});

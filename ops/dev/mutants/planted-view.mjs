@@ -45,6 +45,13 @@ export const PLANTED_VIEW = [
     test: FLEETS,
   },
   {
+    name: "view: a borrowing worker confirms a drain that its lender lacks",
+    file: `${VIEW}/worker/borrowed-region.ts`,
+    from: " || this.#link?.excluded?.includes(worker) !== true",
+    to: "",
+    test: "packages/view/src/stale-standalone.test.ts",
+  },
+  {
     name: "view: a stale worker borrows from a stale peer",
     file: `${VIEW}/worker/borrowing-link.ts`,
     from: 'if (peer.stale_ms !== undefined) return "its replica is stale";',

@@ -80,6 +80,13 @@ export async function fitnessOf(worker: PatinaClient): Promise<number> {
   return state.impaired === true ? FITNESS.impaired : FITNESS.fit;
 }
 
+/** Whether an agent's lists reflect a drain. `path` is the route of the drained worker or region. */
+export async function hasAppliedDrain(agent: PatinaClient, path: string): Promise<boolean> {
+  // An agent that does not know the worker yet responds with 404.
+  const state = await agent.request<{ drained?: boolean; borrowed_drain?: true }>(path, { accept: [404] });
+  return state.drained === true || state.borrowed_drain === true;
+}
+
 export async function findRouter(fleet: Fleet): Promise<PatinaClient> {
   return findAgent(routersOf(fleet), "the global tier");
 }

@@ -23,6 +23,7 @@ export {
   findRouter,
   FITNESS,
   fitnessOf,
+  hasAppliedDrain,
   isDenied,
   isUnreachable,
   rememberEntryAgent,

@@ -48,6 +48,17 @@ test("the first lookup finds an app that its replica has never had, and denies n
   expect((await fleet.seen(worker, "typo", "endpoints")).placement.result).toBe("unknown");
 });
 
+test("it confirms a drain only while its lists come from a current peer that has the drain", async () => {
+  const { borrowed } = must(fleet.workerSources[0], "the worker");
+  for (const peer of [first, second]) peer.excluded = ["drained"];
+  expect(borrowed.hasDrainOf("drained")).toBe(false);
+  await fleet.clock.run(BORROWED_MS);
+  expect([borrowed.hasDrainOf("drained"), borrowed.hasDrainOf("other")]).toEqual([true, false]);
+  fleet.set("down", "iad-1", "iad-2");
+  await fleet.clock.run(BORROWED_MS);
+  expect(borrowed.hasDrainOf("drained")).toBe(false);
+});
+
 test("it moves to the fleet's first router", async () => {
   await fleet.clock.run(BORROWED_MS);
   fleet.addRouter();

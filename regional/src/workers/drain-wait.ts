@@ -10,7 +10,7 @@ import { appNameProblem, asAppError, isUpFor } from "@patina/base";
 import { API, urlOf } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type Endpoint, WHOLE_REGION } from "@patina/endpoints";
-import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { GLOBAL_CLUSTER, hasAppliedDrain, mapLimited } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 
 export interface DrainProgress {
@@ -112,13 +112,11 @@ function drainStatePath(worker: string): string {
 
 /**
  * Returns a check for each running member. The check looks only for the drain's record, because a member's endpoint
- * lists reflect its database immediately.
+ * lists immediately reflect its database, or that of the agent from which it borrows.
  */
 function checksOfMembers({ daemon, worker }: DrainWait): DrainCheck[] {
   const path = drainStatePath(worker);
-  // A member that does not know the worker yet responds with 404, which counts as still listing.
-  const isListing = async (client: PatinaClient): Promise<boolean> =>
-    (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
+  const isListing = async (client: PatinaClient): Promise<boolean> => !(await hasAppliedDrain(client, path));
   const running = daemon.members().filter(({ state }) => isUpFor("presence", state));
   return running.map(({ meta }) => ({ api: meta.api, isListing }));
 }

@@ -12,6 +12,7 @@ import { API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { WHOLE_REGION } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
+import type { WorkerSource } from "@patina/view";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
 import { appNames } from "../machines/app-list.js";
@@ -32,6 +33,7 @@ export interface WorkerRouteParts {
   readonly workers: WorkerTracking;
   readonly appReader: AppReader;
   readonly routers: Routers;
+  readonly worker: { readonly source: WorkerSource };
 }
 
 const waitMsSchema = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
@@ -63,7 +65,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.getWorker, (c) => {
     const worker = requestedWorker(c);
     const apps = c.req.query("apps") === "true" ? { apps: appsOn(parts.daemon.database, [worker]) } : {};
-    return { ...workerState(parts, worker), ...apps };
+    return { ...workerState(parts, worker), ...borrowedDrain(parts, worker), ...apps };
   });
   serve(app, API.drainWorker, async (c) => drain(c, parts, requestedWorker(c), "drain", workerState));
   // This announces a move to another region, so that the worker's machines stay listed after its agent has stopped.
@@ -128,7 +130,12 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { events } = parts.daemon;
   serve(app, API.getRegion, () => {
     const { replica } = parts.daemon;
-    return { ...regionState(parts), cut_off: !replica.may("coordinate"), impaired: !replica.may("attract-commands") };
+    return {
+      ...regionState(parts),
+      ...borrowedDrain(parts, WHOLE_REGION),
+      cut_off: !replica.may("coordinate"),
+      impaired: !replica.may("attract-commands"),
+    };
   });
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {
@@ -180,6 +187,10 @@ async function drain<State>(
     ...state,
     ...(await untilDrained({ daemon, routers: routers.urlsInOrderFor(worker), worker, apps, withinMs, signal })),
   };
+}
+
+function borrowedDrain({ worker: { source } }: WorkerRouteParts, worker: string): { borrowed_drain?: true } {
+  return source.borrowed.hasDrainOf(worker) ? { borrowed_drain: true } : {};
 }
 
 function eventSubject({ daemon }: WorkerRouteParts, worker: string): string {

@@ -13,6 +13,7 @@ import {
   FITNESS,
   fitnessOf,
   type Fleet,
+  hasAppliedDrain,
   mapLimited,
   rememberPeersOf,
 } from "@patina/operator";
@@ -107,9 +108,7 @@ async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: 
   await mapLimited(silent?.apis ?? [], async (api) => {
     try {
       const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
-      // An agent that responds with 404 is running but does not know of the drain, so it counts as still listing.
-      const { drained } = await client.request<{ drained?: boolean }>(silent?.path ?? "", { accept: [404] });
-      if (drained !== true) found.listing.push(api);
+      if (!(await hasAppliedDrain(client, silent?.path ?? ""))) found.listing.push(api);
     } catch (thrown) {
       found.errors.push(messageOf(thrown));
     }

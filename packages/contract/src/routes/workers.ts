@@ -36,6 +36,10 @@ const DRAINING = {
 /** The fields that say how far a drain has spread to other agents. */
 const drainProgressFields = () => ({
   listing: strings().optional().describe("With `wait_ms`: agents that still list machines."),
+  borrowed_drain: z
+    .literal(true)
+    .optional()
+    .describe(`Only for GET: this agent takes its endpoint lists from another agent, which has the drain. ${NEWER}`),
   unasked: strings().optional().describe("Agents that cannot be asked, each with the reason."),
   unconfirmed: z
     .literal(true)

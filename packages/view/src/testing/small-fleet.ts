@@ -80,6 +80,7 @@ export class SmallFleet {
   readonly fib = new Fib();
   readonly regions = new Map<string, RegionState>();
   readonly served = new Map<string, Served>();
+  readonly workerSources: WorkerSource[] = [];
   readonly routers: Router[] = [];
   /** By region and app. */
   readonly #machines = new Map<string, readonly InstanceRow[]>();
@@ -199,6 +200,7 @@ export class SmallFleet {
       rules: defaultEndpointRules,
       keepMs,
     });
+    this.workerSources.push(source);
     return new View({ clock: this.clock, config, source });
   }
 

@@ -85,6 +85,12 @@ export class BorrowedRegion {
     return this.#link?.isCurrent === true;
   }
 
+  /** Whether all lists come from a lender that has the drain or removal of this worker, which may be `WHOLE_REGION`. */
+  hasDrainOf(worker: string): boolean {
+    if (!this.canBorrow || this.#link?.excluded?.includes(worker) !== true) return false;
+    return [...this.#holdCounts.keys()].every((app) => this.#statuses.get(app) === "live" || this.isAwaited(app));
+  }
+
   onChanged(listener: (app: string) => void): void {
     this.#listeners.add(listener);
   }

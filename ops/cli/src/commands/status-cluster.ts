@@ -7,7 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { ClusterFacts } from "@patina/health";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied } from "@patina/operator";
+import { fitnessOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import { WorkerHostIndex } from "./worker-host-index.js";
 import { pendingRestoreAt } from "./pending-restore.js";
@@ -16,6 +16,8 @@ import { ownCertificateWarning } from "./status-expiry.js";
 import { membershipFacts } from "./status-members.js";
 
 const TIMEOUT_MS = 3000;
+/** How many of a region's ready workers are compared, to choose the one that reports on the region. */
+const COMPARED_MAX = 5;
 
 /** One row of the status table, such as `iad  2 of 3  82  up to date`. These fields also appear in `-o json`. */
 export interface ClusterFigures {
@@ -45,7 +47,7 @@ export interface ClusterFigures {
 export interface ClusterStatus {
   readonly figures: ClusterFigures;
   readonly facts: ClusterFacts;
-  /** The agents that responded, with the ready ones first. */
+  /** The agents that responded, beginning with the fittest of the ready ones. */
   readonly up: readonly FleetAgent[];
 }
 
@@ -63,7 +65,9 @@ export async function gatherClusterStatus(
 ): Promise<ClusterStatus> {
   const ready = probed.filter(({ readiness }) => readiness?.ready === true);
   const unready = probed.filter(({ readiness }) => readiness?.ready === false);
-  const up = [...ready, ...unready].map(({ fleetAgent }) => fleetAgent);
+  const up = [...(cluster === GLOBAL_CLUSTER ? ready : await fittestFirst(ready)), ...unready].map(
+    ({ fleetAgent }) => fleetAgent,
+  );
   const agents = await describeExpectedAgents(cluster, probed, up);
 
   const noneResponded = up.length === 0 && agents.length > 0;
@@ -103,6 +107,15 @@ export async function gatherClusterStatus(
     ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings), // Set if the user's certificate is expiring.
   };
   return { figures, facts, up };
+}
+
+async function fittestFirst(workers: readonly AgentState[]): Promise<AgentState[]> {
+  const rate = async (state: AgentState) => ({
+    state,
+    fitness: await fitnessOf(new PatinaClient(state.fleetAgent.api)),
+  });
+  const rated = await Promise.all(workers.slice(0, COMPARED_MAX).map(rate));
+  return [...rated.toSorted((a, b) => b.fitness - a.fitness).map(({ state }) => state), ...workers.slice(COMPARED_MAX)];
 }
 
 /**

@@ -15,7 +15,7 @@ import { explainApp } from "./border/explain.js";
 import { addPublisherRoutes } from "./border/publisher-routes.js";
 import { addCatalogRoute, addWatchRoute, newRegionStreams } from "./stream-routes.js";
 import { addWorkerReportRoute } from "./workers/worker-report.js";
-import { workerState } from "./workers/state-responses.js";
+import { isListedWithoutContact, workerState } from "./workers/state-responses.js";
 
 export interface RegionalParts extends LookupParts {
   /** The publisher, which tells the routers which apps this region has. */
@@ -43,7 +43,8 @@ function addListAndExplainRoutes(app: Hono, parts: RegionalParts): void {
   serve(app, API.listRegionApps, async (c) =>
     c.req.query("count") === "true" ? appCount(daemon, appReader) : appList(daemon, appReader),
   );
-  const isUnheard = (worker: string): boolean => workerState(parts, worker).agent === "unheard";
+  const isUnheard = (worker: string): boolean =>
+    isListedWithoutContact(workerState(parts, worker), parts.worker.source.borrowed);
   serve(app, API.explainInRegion, (c) =>
     explainApp({ ...parts, availability: workers.availability, isUnheard }, c.req.param("app")),
   );

@@ -31,7 +31,7 @@ export interface ExplainParts {
   readonly appReader: AppReader;
   readonly availability: MachineAvailability;
   readonly endpointRules: EndpointRules;
-  /** Whether this agent has no contact with the worker, but does not count it as down. */
+  /** Whether the worker stays in the lists although their source has no contact with it. */
   readonly isUnheard: (worker: string) => boolean;
 }
 

@@ -50,6 +50,17 @@ export function workerState(
   };
 }
 
+/**
+ * Whether the worker keeps its traffic only because this agent cannot confirm its failure. A borrowed list reflects the
+ * lender's contact with the worker, so this agent's own lack of contact then says nothing.
+ */
+export function isListedWithoutContact(
+  { agent }: Pick<WorkerState, "agent">,
+  { canBorrow }: { readonly canBorrow: boolean },
+): boolean {
+  return agent === "unheard" && !canBorrow;
+}
+
 function agentState(liveness: WorkerTracking["workers"], worker: string): WorkerState["agent"] {
   const agents = liveness.agentsOf(worker); // Unlike `nodesOf`, this includes nodes that had the name in the past.
   if (agents.length === 0) return "none";

@@ -79,7 +79,10 @@ async function historyOf(fleet: Fleet, resolving: ResolvingAgent, app: string): 
   if (fallbackByRegion === undefined) {
     // One agent returns the whole history. In a standalone fleet, that agent is a worker, which has recorded nothing
     // while it was down. If the history has such gaps, `queryHistoryWithFallback` repeats the request at other workers.
-    const pendingHistory = kind === "standalone" ? queryHistoryWithFallback(fleet, ask, hasNoGaps) : ask(agent);
+    const pendingHistory =
+      kind === "standalone"
+        ? queryHistoryWithFallback(fleet, ask, hasNoGaps, { ...resolving, what: "the fleet" })
+        : ask(agent);
     return pendingHistory.catch((thrown: unknown) => missing("the fleet", thrown));
   }
   // No router is reachable, so ask one worker of each region. For an unreachable region, the map holds an error.

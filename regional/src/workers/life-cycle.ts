@@ -142,8 +142,8 @@ export class LifeCycle {
   async remove(worker: string): Promise<Removed> {
     const { database } = this.#daemon;
     if (this.#refreshAndListRunningNodes(worker).length > 0) {
-      throw new AppError("bad-request", `the agent of worker ${worker} is still running`, {
-        hint: `Run \`patina workers drain ${shellWord(worker)} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
+      throw new AppError("bad-request", `gossip still lists the agent of worker ${worker} as alive or suspect`, {
+        hint: `Run \`patina workers drain ${shellWord(worker)} --wait\`, and stop the host or its agent. Then remove it. If the host has just failed, try again in a minute. For former hosts of this name, add --former.`,
       });
     }
     return this.#writeRemoval(worker, {

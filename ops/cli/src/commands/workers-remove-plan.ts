@@ -30,9 +30,13 @@ export function assertStopped(hosts: readonly Host[], flags: RemoveFlags): void 
   if (running === undefined) return;
   const isWorker = running.machines !== undefined;
   const firstStep = isWorker ? `Run \`patina workers drain ${shellWord(running.name)} --wait\`, and stop` : "Stop";
-  throw new AppError("bad-request", `the agent of ${isWorker ? "worker " : ""}${running.name} is still running`, {
-    hint: `${firstStep} the host or its agent. Then remove it. For former hosts of this name, add --former. For a compromised host, add --revoke --force.`,
-  });
+  throw new AppError(
+    "bad-request",
+    `gossip still lists the agent of ${isWorker ? "worker " : ""}${running.name} as alive`,
+    {
+      hint: `${firstStep} the host or its agent. Then remove it. If the host has just failed, try again in a minute. For former hosts of this name, add --former. For a compromised host, add --revoke --force.`,
+    },
+  );
 }
 
 /**

@@ -50,14 +50,14 @@ test("ordinary writes leave no event; the end of an app and a drain name their t
 
 test("a refused removal is recorded as failed, and a drain that waits is one event", async () => {
   await expect(fleet.client("iad-1").call(API.removeWorker, { path: { name: "iad-2" } })).rejects.toThrow(
-    "is still running",
+    "as alive or suspect",
   );
   await patina("workers", "drain", "iad-2", "--wait", "--grace", "1ms", "--reason", "new disk \u001b[2J");
   await patina("workers", "resume", "iad-2");
   await fleet.untilEqual("iad");
   const shown = await patina("events", ...IAD, "--limit", "3");
   expect(shown).toMatch(
-    /resume iad-2 +done[^]*drain iad-2 +done +operator \(\S+\) +new disk \\x1b\[2J\n[^]*remove iad-2 .*is still running\) +failed/,
+    /resume iad-2 +done[^]*drain iad-2 +done +operator \(\S+\) +new disk \\x1b\[2J\n[^]*remove iad-2 .*as alive or suspect\) +failed/,
   );
 });
 

@@ -1,6 +1,7 @@
 /** The three hosts of First steps stop listing dead machines during a fault, and revive none when it ends. */
 import { Resolver } from "node:dns/promises";
 import { PatinaClient } from "@patina/api/client";
+import { API } from "@patina/contract";
 import {
   buildRelease,
   cutPower,
@@ -91,6 +92,23 @@ async function expectToBorrow(port: number): Promise<void> {
   expect((await own.client.query(`SELECT id FROM machines WHERE address LIKE '%:${port}'`)).rows).toEqual([]);
 }
 
+async function expectDrainToFinish(): Promise<void> {
+  const drain = await fleet.patina("workers", "drain", "iad-3", "--wait", "--grace", "1s", "--timeout", "15s");
+  const listed = await idsAt(own, "web");
+  const resume = await fleet.patina("workers", "resume", "iad-3");
+  expect([drain.status, resume.status], drain.stderr + resume.stderr).toEqual([0, 0]);
+  expect(listed).toEqual(["iad-2/file/web"]);
+}
+
+async function expectCurrentReports(): Promise<void> {
+  const { apps } = await fleet.host("iad-2").client.call(API.listRegionApps);
+  const { stdout } = await fleet.patina("status");
+  expect(stdout).toMatch(new RegExp(`^iad +3 of 3 +${apps.length} `, "m"));
+  expect(stdout).not.toContain("does not see the other side");
+  const report = await own.client.call(API.explainInRegion, { path: { app: "web" } });
+  expect(report.unreachable_workers).toEqual([]);
+}
+
 describe("a standalone fleet", needsRealNetwork(), () => {
   beforeAll(async () => {
     const settings = ({ xds }: Host) => ({ xds: { address: xds, anonymous: "read" } });
@@ -106,6 +124,7 @@ describe("a standalone fleet", needsRealNetwork(), () => {
     own.fillDisk();
     await untilRefusing(own, fleet.host("iad-2"));
     await expectToBorrow(9002);
+    await expectDrainToFinish();
     own.freeDisk();
     await untilRecovered(own);
     await until("its lists are complete", async () => (await listedAt(own, "web")).complete, WITHIN_MS);
@@ -130,6 +149,8 @@ describe("a standalone fleet", needsRealNetwork(), () => {
     onTestFinished(fleet.drop([own], { toPort: GOSSIP_PORT }));
     await expectToBorrow(9003);
     await until("it says so", async () => (await findingsOf(own)).includes("from a peer's HTTP port"), WITHIN_MS);
+    await expectCurrentReports();
+    await expectDrainToFinish();
   });
 
   test("does not revive the machine of a host that reboots without its registrar", async () => {

@@ -107,7 +107,7 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "the rows of a node that missed a rollback are not saved",
-    file: "packages/backup/src/restoring/join-generation.ts",
+    file: "packages/backup/src/restoring/restore-generation.ts",
     from: "restoreGeneration(start, objects, current, restorePoint)",
     to: "restoreGeneration(start, objects, current, undefined)",
     test: STARTING,
@@ -191,7 +191,7 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "a restore takes only one branch",
-    file: "packages/backup/src/restoring/merge-branches.ts",
+    file: "packages/backup/src/restoring/restore-chains.ts",
     from: "branches.slice(1)",
     to: "branches.slice(1, 1)",
     test: HISTORIES,

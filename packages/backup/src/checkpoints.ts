@@ -17,7 +17,7 @@ import {
 import type { CheckpointNote } from "@patina/database";
 import { newBytes } from "@patina/system";
 import type { DeltaThread } from "./taking/delta-thread.js";
-import { verifyByRestore } from "./restoring/verify-by-restore.js";
+import { verifyByRestore } from "./restoring/restore-chains.js";
 
 /** The parts that do the work. They exist only if an object store is configured. */
 export interface CheckpointParts {

@@ -21,10 +21,23 @@ export { futureStampsFault } from "./future-stamps.js";
 export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.js";
 export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
-export { rebuildDataDir } from "./restoring/prepare-data-dir.js";
-export { prepareDataDir } from "./restoring/restore-at-start.js";
-export { withTemporaryRestore } from "./restoring/restore-aside.js";
-export { verifyByRestore } from "./restoring/verify-by-restore.js";
+export { prepareDataDir } from "./restoring/prepare-data-dir.js";
+export { quarantineName, rebuildDataDir } from "./restoring/rebuild-data-dir.js";
+export {
+  type RestoreState,
+  timestampFloorOf,
+  verifyByRestore,
+  withRestoredState,
+  withTemporaryRestore,
+} from "./restoring/restore-chains.js";
+export { isAnyRunning, remedyForLoss } from "./restoring/restore-generation.js";
+export {
+  isFutureTimestamp,
+  revocationTimesByNode,
+  type RevokedHost,
+  revokedHostsIn,
+  tipOf,
+} from "./restoring/trust.js";
 export { aliveIn, CheckpointService } from "./service.js";
 export { factsOfCheckpoint } from "./taking/facts.js";
 export { removeCheckpointTempFiles } from "./taking/taking.js";
@@ -37,13 +50,6 @@ export { openSource, openStore, type Patience } from "./store/open-store.js";
 export { keyFileNameIn, s3CredentialsSchema, type StoreLocation, storeLocationOf } from "./store/store-setting.js";
 export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
 export { checkForOldDisk } from "./lost-writes/old-disk-check.js";
-export { isAnyRunning } from "./restoring/running-seeds.js";
-export { isFutureTimestamp, type RevokedHost, revokedHostsIn, revocationTimesByNode } from "./restoring/admission.js";
-export { timestampFloorOf } from "./restoring/adopt-chain.js";
-export { tipOf } from "./restoring/guarded-search.js";
-export { quarantineName } from "./restoring/prepare-data-dir.js";
-export { remedyForLoss } from "./restoring/refused-loss.js";
-export { type RestoreState, withRestoredState } from "./restoring/restored-state.js";
 export { keyOfGeneration } from "./restoring/restore-event.js";
 export {
   ACTIONS,

@@ -10,7 +10,7 @@ import { type Credentials, fingerprintsOf } from "@patina/security";
 import { type FleetRecord, readFleetRecord, writeFleetRecord } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
 import type { RecoveryConfig } from "./config.js";
-import { withStoreTimeout } from "./restoring/store-wait.js";
+import { withStoreTimeout } from "./restoring/prepare-data-dir.js";
 
 /** The timeout for asking the store. An agent that has data must be able to start while the store is down. */
 const ANSWER_WITHIN_MS = 3000;

@@ -14,7 +14,7 @@ import {
 } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase, TOKENS } from "@patina/database";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
-import { revokedHostsIn, revocationTimesByNode } from "./restoring/admission.js";
+import { revocationTimesByNode, revokedHostsIn } from "./restoring/trust.js";
 
 export interface ShutOutWatchOptions {
   readonly objects: ObjectStore;

@@ -9,7 +9,7 @@
  */
 import { authoritiesOf, hasAllWritesOf, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
-import { rejectionCheck, revokedHostsIn } from "../restoring/admission.js";
+import { rejectionCheck, revokedHostsIn } from "../restoring/trust.js";
 import { newestAnnouncedMs } from "../schedule/announced.js";
 import { holdsWrites } from "./held-writes.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";

@@ -9,7 +9,7 @@
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
-import { withStoreTimeout } from "../restoring/store-wait.js";
+import { withStoreTimeout } from "../restoring/prepare-data-dir.js";
 import { newestAnnouncedMs } from "../schedule/announced.js";
 
 /**

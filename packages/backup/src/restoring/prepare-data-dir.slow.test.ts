@@ -15,9 +15,9 @@ import {
 } from "@patina/checkpoint";
 import { ReplicatedDatabase, takeDelta, takeImage } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { timestampFloorOf } from "./adopt-chain.js";
+import { prepareDataDir } from "./prepare-data-dir.js";
+import { timestampFloorOf } from "./restore-chains.js";
 import { GenerationWatch } from "./generation-watch.js";
-import { prepareDataDir } from "./restore-at-start.js";
 import type { StartOptions } from "./start-options.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";

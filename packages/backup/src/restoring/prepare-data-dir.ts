@@ -1,79 +1,284 @@
 /**
- * Builds a new data directory from checkpoints that the caller has chosen, and swaps it with the old directory. The old
- * directory is kept under a new name ("quarantined"), such as `node.replaced-by-generation-3`. A generation is the
- * numbered period between two restores by an operator.
+ * Decides at startup whether a node keeps its data or restores it. A node restores if it has no data, or data of an
+ * older generation. A lost node, a lost region and a rolled-back region therefore all recover by starting their agents.
+ *
+ *   1. Find the generation to join, or start without the store if it fails.   this file
+ *   2. Choose checkpoints that lose no write, or copy from the seeds.         restore-generation.ts
+ *   3. Leave out the checkpoints that the members would reject.               trust.ts
+ *   4. Download, verify and merge the chosen checkpoints.                     restore-chains.ts
+ *   5. Keep what must survive from the old data, and swap the directories.    rebuild-data-dir.ts
+ *   6. If the backup is damaged, wait and try again.                          wait-for-restorable.ts
  */
 import { existsSync } from "node:fs";
-import { copyFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { chainBytes, type Manifest, type OnProgress, restoreDataDir } from "@patina/checkpoint";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { AppError, asAppError } from "@patina/base";
+import {
+  checkOwnership,
+  type CurrentGeneration,
+  currentGenerationIfNewer as searchOriginalsAndCheckpoints,
+  DATABASE_FILE,
+  finishInterruptedRestore,
+  foreignStoreError,
+  isDamage,
+  isOutage,
+  isWorthWaitingFor,
+  listCheckpoints,
+  type ObjectStore,
+  readLatestGenerationRecord as readNewestRecordOrCopy,
+  recordedOrSpareGeneration as newestNumberIncludingCopies,
+} from "@patina/checkpoint";
+import { DataDir } from "@patina/data-dir";
 import { generationIn } from "@patina/database";
-import { buildDatabase, type ChosenCheckpoints } from "./build-database.js";
-import { carryOverRows } from "./carry-over.js";
-import { tipOf } from "./guarded-search.js";
-import { saveRevertedRows } from "./old-database.js";
+import { takeGenerationOverMarker } from "./generation-over-marker.js";
+import { replaceOldGeneration, restoreEmptyNode } from "./restore-generation.js";
 import type { StartOptions } from "./start-options.js";
 
-/**
- * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so
- * stays valid when this region is restored.
- */
-export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
+const FIRST_GENERATION = 1;
 
-export interface RebuildDataDirOptions extends ChosenCheckpoints, Pick<StartOptions, "nodeDir" | "onRestored"> {
-  /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
-  readonly fence?: Manifest | undefined;
-  readonly onProgress?: OnProgress;
-}
+/** The pause between attempts to reach the store doubles from the minimum to the maximum. */
+const RETRY_MIN_MS = 250;
 
-/** Replaces the data directory. Returns the new path of the old directory, if there was one. */
-export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<string | undefined> {
-  const { objects, nodeDir, branches, opened: operatorRestore, fence, say, onProgress } = options;
-  // A branch is a full checkpoint and its deltas. A network partition can leave one branch for each side.
-  const [mainBranch] = branches;
-  const newest = tipOf(mainBranch);
-  const generation = operatorRestore?.generation ?? newest.generation;
-  const bytes = chainBytes(branches.flat());
-  say("this node starts from a checkpoint", { checkpoint: newest.id, generation, bytes, branches: branches.length });
+const RETRY_MAX_MS = 10_000;
 
-  // This downloads the main branch into a new directory, calls `prepare`, and then swaps the two directories.
-  const { quarantine } = await restoreDataDir({
-    objects,
-    chain: mainBranch,
-    dataDir: nodeDir,
-    replace: true,
-    quarantineName: quarantineNameIn(nodeDir, generation),
-    // An interrupted restore may have left a finished database. Reuse that database if it has the right generation.
-    isDone: (newDatabase) => generationIn(newDatabase) === generation,
-    prepare: async (newDatabase, deltas) => {
-      await buildDatabase(options, newDatabase, deltas); // Applies the deltas, and merges the other branches.
-      await carryOverRows(options, newDatabase); // Keeps rows that must survive, such as revocations of tokens.
-      await keepOwnFiles(nodeDir, dirname(newDatabase));
-      if (fence !== undefined) saveRevertedRows(nodeDir, fence, say, newDatabase);
-    },
-    ...(onProgress === undefined ? {} : { onProgress }),
-  });
-  if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
-  options.onRestored?.({ newest, opened: operatorRestore });
-  return quarantine;
-}
-
-async function keepOwnFiles(from: string, to: string): Promise<void> {
-  for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
-}
+const ASK_SEEDS_AFTER_MS = 15_000;
 
 /**
- * Returns an unused suffix for the old data directory. If an earlier restore into the same generation has taken the
- * usual suffix, `-2`, `-3` and so on is appended.
+ * Prepares the data directory, and returns the generation in which to create the database if there is none. Throws
+ * `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and other errors that need an operator.
  */
-export function quarantineNameIn(nodeDir: string, generation: number): string {
-  const name = quarantineName(generation);
-  for (let n = 1; ; n++) {
-    const candidate = n === 1 ? name : `${name}-${n}`;
-    if (!existsSync(`${nodeDir}.${candidate}`)) return candidate;
+export async function prepareDataDir(start: StartOptions): Promise<number> {
+  const { objects, nodeDir } = start;
+  // The previous process may have been killed while it swapped the old and new directories.
+  await finishInterruptedRestore(nodeDir);
+  if (objects === undefined) {
+    // No backup is configured. If a database exists, the result is unused, because the database stores its generation.
+    if (existsSync(join(nodeDir, DATABASE_FILE))) return FIRST_GENERATION;
+    return (await start.generationAtSeeds?.()) ?? FIRST_GENERATION;
+  }
+  DataDir.assertUnused(nodeDir);
+  const node = new StartingNode(start);
+  for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
+    try {
+      const isFirstAttempt = pauseMs === RETRY_MIN_MS;
+      return await startWithStore(start, objects, node, node.storeTimeoutMs(isFirstAttempt));
+    } catch (thrown) {
+      if (isFatal(start, node, thrown)) throw thrown;
+      const error = asAppError(thrown);
+      const generation = await startWithoutStore(start, node, error);
+      if (generation !== "must-wait") return generation;
+      const wait = { code: error.code, reason: error.message, hint: hintWhileWaiting(error) };
+      start.say("cannot read checkpoints: this node has no usable data, and waits for the store", wait);
+      start.onWaiting?.(wait);
+      await delay(pauseMs);
+    }
   }
 }
 
-export function quarantineName(generation: number): string {
-  return `replaced-by-generation-${generation}`;
+/** Makes one attempt, and returns the generation in which the node starts. */
+async function startWithStore(
+  start: StartOptions,
+  objects: ObjectStore,
+  node: StartingNode,
+  timeoutMs: number | undefined,
+): Promise<number> {
+  const { localGeneration } = node;
+  const toRestore = await withStoreTimeout(
+    findGenerationToRestore(start, objects, localGeneration),
+    timeoutMs,
+    objects,
+  );
+  // The node keeps its data. Only a node with data gets this result, so `??` merely satisfies the type checker.
+  if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION;
+  if (toRestore.generation === FIRST_GENERATION) {
+    const seedGeneration = await seedGenerationIfStoreEmpty(start, objects);
+    if (seedGeneration !== undefined) return seedGeneration;
+  }
+  // If the restore fails, the node must not start with its older data.
+  node.attemptedGeneration = toRestore.generation;
+  if (localGeneration === undefined) await restoreEmptyNode(start, objects, toRestore);
+  else await replaceOldGeneration(start, objects, toRestore, localGeneration);
+  return toRestore.generation;
+}
+
+/** Whether the node cannot start without the store, and waiting would not fix the error, as with a wrong key. */
+function isFatal(start: StartOptions, node: StartingNode, thrown: unknown): boolean {
+  const checksStoreLater = start.lookWithinMs !== undefined;
+  if (node.hasUsableData && checksStoreLater) return false;
+  return !isWorthWaitingFor(thrown);
+}
+
+/** Tells a node that may start without the store from one that needs a checkpoint. */
+class StartingNode {
+  readonly #start: StartOptions;
+  /** The generation of the node's database, if it has one. */
+  readonly localGeneration: number | undefined;
+  /** Whether the previous process exited because it learned that the cluster was restored. */
+  readonly #expectsNewGeneration: boolean;
+  /** The caller sets this when it begins to restore a generation. It stays set if that attempt fails. */
+  attemptedGeneration: number | undefined;
+
+  constructor(start: StartOptions) {
+    this.#start = start;
+    this.localGeneration = generationIn(start.databasePath ?? join(start.nodeDir, DATABASE_FILE));
+    this.#expectsNewGeneration = takeGenerationOverMarker(start.nodeDir);
+  }
+
+  get isEmpty(): boolean {
+    return this.localGeneration === undefined;
+  }
+
+  /** Whether the node is known to need a checkpoint, and so must not start with what it has. */
+  get mustRestore(): boolean {
+    const isConfiguredToRestore = this.isEmpty && this.#start.bootstrap;
+    const hasUnfinishedRestore = this.attemptedGeneration !== undefined;
+    return isConfiguredToRestore || hasUnfinishedRestore;
+  }
+
+  get hasUsableData(): boolean {
+    return !this.isEmpty && !this.mustRestore;
+  }
+
+  /** How long to wait for the store to name the current generation. Undefined means no limit. */
+  storeTimeoutMs(isFirstAttempt: boolean): number | undefined {
+    // The usual restart: the node's data seems current, so the configured timeout applies.
+    if (this.hasUsableData && !this.#expectsNewGeneration) return this.#start.lookWithinMs;
+
+    // A hanging store takes minutes to fail, so a node that needs data turns to its seeds sooner.
+    // It does so only once, so that a slow store can still restore a lost region.
+    const hasSeeds = this.#start.generationAtSeeds !== undefined;
+    if (this.mustRestore && hasSeeds && isFirstAttempt) return ASK_SEEDS_AFTER_MS;
+
+    // With a timeout, a node without current data would miss a restore whenever the store is slow.
+    return undefined;
+  }
+}
+
+/**
+ * Returns the generation to restore, or undefined if the agent keeps its data. `localGeneration` is undefined for an
+ * agent without data. This function writes nothing, so the caller can safely abandon it after a timeout.
+ */
+async function findGenerationToRestore(
+  { cluster, claimant: fleetIdentity }: StartOptions,
+  objects: ObjectStore,
+  localGeneration: number | undefined,
+): Promise<CurrentGeneration | undefined> {
+  const newerGeneration = await findNewerGeneration(objects, cluster, localGeneration ?? FIRST_GENERATION);
+  const hasData = localGeneration !== undefined;
+  if (hasData && newerGeneration === undefined) return undefined;
+
+  // Never restore another fleet's backup.
+  if (fleetIdentity && (await checkOwnership(objects, cluster, fleetIdentity)) === "foreign") {
+    if (hasData) return undefined;
+    throw foreignStoreError(objects, cluster);
+  }
+  return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
+}
+
+/**
+ * Returns the generation of the seeds, if the store has no checkpoint and the seeds are past
+ * generation 1. Suppose that the store was emptied while the cluster was in generation 3. Until the members refill the
+ * store, it looks like a new cluster's store, and a new agent would wrongly start in generation 1.
+ */
+async function seedGenerationIfStoreEmpty(start: StartOptions, objects: ObjectStore): Promise<number | undefined> {
+  const { cluster, generationAtSeeds, say } = start;
+  if (generationAtSeeds === undefined) return undefined;
+  const hasCheckpoint = (await listCheckpoints(objects, cluster, undefined, 1)).length > 0;
+  if (hasCheckpoint) return undefined;
+  const generation = (await generationAtSeeds()) ?? FIRST_GENERATION;
+  if (generation === FIRST_GENERATION) return undefined;
+  say("the store has no checkpoint: this node starts empty, in the generation of its seeds", { generation });
+  return generation;
+}
+
+/**
+ * Returns the store's newest generation with its record (`opened`), or undefined unless it is newer than
+ * `localGeneration`. Each record is stored twice, in case the original is lost.
+ */
+async function findNewerGeneration(
+  objects: ObjectStore,
+  cluster: string,
+  localGeneration: number,
+): Promise<CurrentGeneration | undefined> {
+  // The search ignores the copies. Suppose that the original record of generation 3 is lost. If generation 3 has
+  // checkpoints, the search returns generation 3 without a record. Otherwise, the search misses generation 3. In both
+  // cases, `newestRecordNumber` is 3, because the copy still exists.
+  const [searchResult, newestRecordNumber] = await Promise.all([
+    searchOriginalsAndCheckpoints(objects, cluster, localGeneration),
+    newestNumberIncludingCopies(objects, cluster),
+  ]);
+  const isOriginalLost = newestRecordNumber > localGeneration && lacksRecord(searchResult, newestRecordNumber);
+  if (!isOriginalLost) return searchResult;
+  try {
+    const copy = await readNewestRecordOrCopy(objects, cluster);
+    return copy === undefined ? searchResult : { generation: copy.generation, opened: copy };
+  } catch (thrown) {
+    if (isDamage(thrown)) return searchResult; // The copy is unusable too.
+    throw thrown;
+  }
+}
+
+/** Whether the search has found neither the record of generation `recordNumber` nor a later generation. */
+function lacksRecord(searchResult: CurrentGeneration | undefined, recordNumber: number): boolean {
+  if (searchResult === undefined) return true;
+  if (searchResult.generation > recordNumber) return false; // A later generation makes the record irrelevant.
+  return searchResult.opened?.generation !== recordNumber;
+}
+
+/** Returns the generation in which a node starts although it cannot read the store. */
+async function startWithoutStore(
+  start: StartOptions,
+  node: StartingNode,
+  { code, message: reason }: AppError,
+): Promise<number | "must-wait"> {
+  const startIn = (generation: number): number => {
+    const how = node.isEmpty ? `empty in generation ${generation}` : `with generation ${generation}, as it is`;
+    start.say(`cannot read checkpoints: this node starts ${how}`, { code, reason });
+    start.onUnread?.(reason);
+    return generation;
+  };
+
+  // The seeds may have missed an operator's restore, but the node will learn of it once the store is back.
+  if (node.isEmpty) {
+    // After a move, the node would keep checking the old store, and so would never learn of a restore.
+    if (node.mustRestore && code === "object-store-moved") return "must-wait";
+    const seedGeneration = await start.generationAtSeeds?.();
+    // If the store named generation 3 before it failed, do not join seeds that are still in generation 2.
+    const oldestAllowed = node.attemptedGeneration ?? FIRST_GENERATION;
+    if (seedGeneration !== undefined && seedGeneration >= oldestAllowed) return startIn(seedGeneration);
+  }
+
+  // A node that needs a checkpoint must wait. Only the store can show whether the region is new or has lost its data.
+  if (node.mustRestore) return "must-wait";
+
+  return startIn(node.localGeneration ?? FIRST_GENERATION);
+}
+
+const NO_SEED_HINT =
+  "No seed has told this node the region's generation. If a member runs, add it to gossip.seeds: the node then copies its data instead.";
+
+/**
+ * Throws `object-store-timeout` unless `answer` settles within `ms`. An undefined `ms` means no timeout. The request
+ * itself is not cancelled.
+ */
+export async function withStoreTimeout<T>(
+  answer: Promise<T>,
+  ms: number | undefined,
+  { url }: ObjectStore,
+): Promise<T> {
+  if (ms === undefined) return answer;
+  const answered = new AbortController();
+  const timeout = delay(ms, undefined, { signal: answered.signal }).then(() => {
+    throw new AppError("object-store-timeout", `${url} has not answered within ${ms} ms`);
+  });
+  return Promise.race([answer, timeout]).finally(() => answered.abort());
+}
+
+/**
+ * If the store rejects this node, the error's own hint is the remedy. During an outage, which the operator may be
+ * unable to fix, the hint also suggests copying from a seed.
+ */
+function hintWhileWaiting(error: AppError): string {
+  if (error.hint === undefined) return error.code === "object-store-moved" ? "" : NO_SEED_HINT;
+  return isOutage(error) ? `${error.hint} ${NO_SEED_HINT}` : error.hint;
 }

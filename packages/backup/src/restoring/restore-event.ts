@@ -2,7 +2,7 @@
  * Builds the entry for the cluster's event log when an agent has started from a checkpoint. There are two causes:
  *
  * - `recover`: the agent restored its data on its own, for example after losing its disk.
- * - `restore`: an operator rolled the whole cluster back. Each rollback begins a new numbered "generation".
+ * - `restore`: an operator rolled the whole cluster back.
  */
 import type { GenerationRecord, Manifest } from "@patina/checkpoint";
 import type { EventStart } from "@patina/database";

@@ -1,30 +1,107 @@
 /**
- * Restores a starting agent's database from the backup, or decides that the agent starts empty. An empty agent copies
- * the data of its seeds, the members through which it joins.
+ * Brings a starting agent into its cluster's current generation. The agent restores that generation's checkpoints, or
+ * the initial checkpoint from which an operator began the generation. Otherwise it starts empty, and copies from its
+ * seeds.
  *
- * Each restore by an operator begins a new generation from an "initial checkpoint" that the operator chose. An agent
- * restores only that checkpoint or the checkpoints of the current generation.
+ * An agent never accepts data loss on its own. If damage makes some backed-up writes unreadable, the agent starts only
+ * if a running seed can supply them, and otherwise throws `checkpoint-damaged`.
  */
+import { AppError, messageOf } from "@patina/base";
 import {
+  authoritiesOf,
+  type Branches,
+  type Chain,
   ChainSearch,
-  type GenerationRecord,
-  listCheckpoints,
-  newestUnlessFutureDated,
-  type Manifest,
-  type ObjectStore,
   type CurrentGeneration,
+  type Damaged,
+  damagedCheckpoint,
+  type GenerationRecord,
+  isDamage,
+  listCheckpoints,
+  type Manifest,
+  manifestKey,
+  newestUnlessFutureDated,
+  noteLostWrites,
+  type ObjectStore,
+  quarantineDataDir,
+  readChain,
+  readManifest,
+  tryReadManifest,
 } from "@patina/checkpoint";
-import { rebuildFromInitialCheckpoint, initialCheckpointFirst } from "./initial-checkpoint.js";
-import { type LossCheck, requireNoLoss, requireNoLossOrRunningSeed, rethrowUnlessSeedHasData } from "./loss-check.js";
-import { rebuildDataDir } from "./prepare-data-dir.js";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { whyUnreachable } from "@patina/system";
+import {
+  OWN_FILES,
+  quarantineNameIn,
+  rebuildDataDir,
+  type RebuildDataDirOptions,
+  saveRevertedRows,
+} from "./rebuild-data-dir.js";
 import type { StartOptions } from "./start-options.js";
-import { onlyTrusted } from "./trusted-search.js";
+import { tipOf, TrustedChainSearch } from "./trust.js";
+
+/** Prepares a node that has no data. An operator may have only just opened the current generation. */
+export async function restoreEmptyNode(
+  start: StartOptions,
+  objects: ObjectStore,
+  current: CurrentGeneration,
+): Promise<void> {
+  if ((await restoreGeneration(start, objects, current)) === "restored") return;
+  start.say("this node starts empty: it copies everything from the other members", {});
+}
+
+/**
+ * Replaces the data of a node whose generation has ended. The rows that the new generation lacks are saved to a file.
+ */
+export async function replaceOldGeneration(
+  start: StartOptions,
+  objects: ObjectStore,
+  current: CurrentGeneration,
+  localGeneration: number,
+): Promise<void> {
+  const { cluster, nodeDir, say } = start;
+  const { generation, opened: restoreRecord } = current;
+  say("this node's data belongs to a generation that has ended", {
+    present: localGeneration,
+    now: generation,
+    reason: restoreRecord?.reason ?? "",
+  });
+  // A generation that began empty has nothing to compare the old data with.
+  const restorePointId = restoreRecord?.manifestId;
+  const restorePoint = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
+  if ((await restoreGeneration(start, objects, current, restorePoint)) === "restored") return;
+
+  // Had `restoreGeneration` succeeded, it would have saved the reverted rows and moved the old data. Do both here.
+  if (restorePoint !== undefined) saveRevertedRows(nodeDir, restorePoint, say);
+  const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
+  say("this node starts empty; its old data directory was moved", { quarantine });
+}
+
+/**
+ * If the restore point is unknown or unreadable, returns the latest checkpoint instead. That one builds on the restore
+ * point and has none of the reverted writes either, so comparing the old data with it finds the same rows.
+ */
+async function readRestorePoint(objects: ObjectStore, cluster: string, id?: string): Promise<Manifest | undefined> {
+  const found = id === undefined ? undefined : await tryReadManifest(objects, cluster, id);
+  if (found !== undefined) return found;
+  return readManifest(objects, cluster, "latest").catch((thrown: unknown) => {
+    if (!isDamage(thrown)) throw thrown;
+    return undefined;
+  });
+}
 
 type Outcome = "restored" | "start-empty";
 
-interface Restore extends LossCheck {
+interface Restore {
+  readonly start: StartOptions;
+  readonly objects: ObjectStore;
+  /** Knows which checkpoints have proved to be damaged. */
+  readonly search: ChainSearch;
+  /** False if a running seed might still have the data from before an operator's restore. */
+  readonly mayCopyFromSeeds: boolean;
   /** The restore that began this generation, if there was one. */
   readonly operatorRestore: GenerationRecord | undefined;
+  /** The time by the store's clock. */
   readonly nowMs: number;
   readonly fence: Manifest | undefined;
 }
@@ -33,7 +110,7 @@ interface Restore extends LossCheck {
  * Restores the given generation, unless the result is "start-empty". If the checkpoint `fence` is given, the old
  * database's rows that `fence` lacks are saved to a file. `fence` does not affect what is restored.
  */
-export async function restoreGeneration(
+async function restoreGeneration(
   start: StartOptions,
   objects: ObjectStore,
   { generation, opened: operatorRestore }: CurrentGeneration,
@@ -45,55 +122,152 @@ export async function restoreGeneration(
   const newestId = newestUnlessFutureDated(checkpoints, nowMs)?.id ?? "";
   const newestFirst = checkpoints.filter(({ id }) => id <= newestId).reverse();
   const search = new ChainSearch(objects, start.cluster, newestFirst);
-  await search.rejectVanishedBases(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
+  await search.rejectVanishedBases(generation);
 
   // Just after an operator's restore, the seeds may still have their old data. A checkpoint of this generation, even a
   // damaged one, shows that a member has already restored the new data. Only then may the agent copy from its seeds.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
-  const isConfiguredToCopy = !start.bootstrap; // With `bootstrap`, the agent tries the backup before its seeds.
+  const isConfiguredToCopy = !start.bootstrap;
   if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
 
   const restore = { start, objects, operatorRestore, nowMs, fence, search, mayCopyFromSeeds };
   try {
     return await restoreFromStore(restore);
   } catch (thrown) {
-    // Tolerate a damaged backup if a seed is running and `mayCopyFromSeeds` is true.
     await rethrowUnlessSeedHasData(restore, thrown);
     return "start-empty";
   }
 }
 
 /**
- * Restores the newest usable chain (a full checkpoint and its deltas), however old the chain is. If no chain is usable,
+ * Restores the newest usable chain, however old the chain is. If no chain is usable,
  * restores the initial checkpoint. Throws `checkpoint-damaged` if damage prevents a restore.
  */
 async function restoreFromStore(restore: Restore): Promise<Outcome> {
-  const { start, objects, operatorRestore, fence, search } = restore;
-  // `trustedSearch` wraps `search`, and avoids checkpoints with a revoked host, a replaced CA or future timestamps.
-  const trustedSearch = await onlyTrusted(search, restore, operatorRestore);
-  // Each attempt has several chains if, for example, both sides of a network partition took checkpoints.
+  const { start, objects, operatorRestore, fence } = restore;
+  const trustedSearch = await onlyTrusted(restore);
   for (let chains = await trustedSearch.next(); chains !== undefined; chains = await trustedSearch.next()) {
-    // This throws if a damaged checkpoint had writes that these chains lack, unless a running seed can supply them.
     await requireNoLossOrRunningSeed(restore, chains);
     try {
-      // The first chain becomes the database, and the other chains are merged into it. If one chain is the initial
-      // checkpoint, that chain must be first. Only then is the database set up to reject the writes that the operator
-      // has reverted.
       const orderedChains = initialCheckpointFirst(chains, operatorRestore);
-      // Build the database. `trustedSearch` throws if the restored rows reveal that a chain's host was revoked.
       await rebuildDataDir({ ...start, objects, ...orderedChains, fence, guard: trustedSearch });
       return "restored";
     } catch (thrown) {
-      trustedSearch.ruleOutOrRethrow(chains, thrown); // The next attempt gets other chains.
+      trustedSearch.ruleOutOrRethrow(chains, thrown);
     }
   }
 
-  // No chain could be restored. Throw if going on with no chains (`[]`) would lose a damaged checkpoint's writes.
   await requireNoLoss(restore, []);
 
-  // Fall back on the initial checkpoint (`manifestId`), if this generation has one.
   if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
   const options = { ...start, objects, opened: operatorRestore, fence, refused: trustedSearch.refusedIds };
   await rebuildFromInitialCheckpoint(options, operatorRestore.manifestId);
   return "restored";
+}
+
+async function onlyTrusted({ start, objects, search, nowMs, operatorRestore }: Restore): Promise<TrustedChainSearch> {
+  const { cluster } = start;
+  // If the store's clock is slow, valid timestamps would seem to lie in the future. The search allows for this lag.
+  const agentNowMs = start.wallMs?.() ?? 0;
+  const storeClockBehindMs = Math.max(0, agentNowMs - nowMs);
+  const replacedCas = (await authoritiesOf(objects, cluster)).ended;
+  return new TrustedChainSearch(search, {
+    cluster,
+    clock: { nowMs, behindMs: storeClockBehindMs },
+    ended: replacedCas,
+    revoked: [],
+    findMembers: async () => isAnyRunning(start.seeds ?? []),
+    hasInitialCheckpoint: typeof operatorRestore?.manifestId === "string",
+    say: (message) => start.say(message, {}),
+  });
+}
+
+/**
+ * The first branch becomes the database, and the others are merged into it. If the generation's initial checkpoint is
+ * one of the branches, it must be first, and come with the generation's record. Only then is the database set up to
+ * reject the writes that the rollback has reverted.
+ */
+function initialCheckpointFirst(
+  branches: Branches,
+  opened: GenerationRecord | undefined,
+): Pick<RebuildDataDirOptions, "branches" | "opened"> {
+  const initial = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
+  if (opened === undefined || initial === undefined) return { branches };
+  return { branches: [initial, ...branches.filter((chain) => chain !== initial)], opened };
+}
+
+/**
+ * Builds the data directory from the initial checkpoint `id` alone. Throws `checkpoint-damaged` if the checkpoint is
+ * missing or damaged. There is no fallback, because all members must start from the same state.
+ */
+async function rebuildFromInitialCheckpoint(
+  options: Omit<RebuildDataDirOptions, "branches"> & Pick<StartOptions, "cluster">,
+  id: string,
+): Promise<void> {
+  const { objects, cluster } = options;
+  // Both calls of `throwIfDataLoss` always throw, because their lists of losses are not empty.
+  if ((await objects.head(manifestKey(cluster, id))) === undefined)
+    throwIfDataLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
+  try {
+    await rebuildDataDir({ ...options, branches: [await readChain(objects, cluster, id)] });
+  } catch (thrown) {
+    if (!isDamage(thrown)) throw thrown;
+    throwIfDataLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
+  }
+}
+
+/** Throws if a damaged checkpoint has writes that the `restored` chains lack. */
+async function requireNoLoss({ start, objects, search }: Restore, restored: readonly Chain[]): Promise<void> {
+  const losses = await search.lossesOf(restored);
+  // A damaged chain's manifest still lists its transactions, so the members can check whether they have them.
+  for (const tip of search.lostTips) {
+    await noteLostWrites(objects, tip, "damaged").catch((thrown: unknown) =>
+      start.say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
+    );
+  }
+  throwIfDataLoss(start.cluster, losses);
+}
+
+/**
+ * Like `requireNoLoss`, but tolerates the loss if a seed is running. The agent then restores the incomplete chains,
+ * which may have writes that the seed lacks, and copies the rest from the seed.
+ */
+async function requireNoLossOrRunningSeed(restore: Restore, restored: readonly Chain[]): Promise<void> {
+  try {
+    await requireNoLoss(restore, restored);
+  } catch (thrown) {
+    await rethrowUnlessSeedHasData(restore, thrown);
+  }
+}
+
+/** Rethrows the error, unless it is about damage and a running member can supply the data. */
+async function rethrowUnlessSeedHasData({ start, mayCopyFromSeeds }: Restore, thrown: unknown): Promise<void> {
+  if (!isDamage(thrown)) throw thrown;
+  const canCopy = mayCopyFromSeeds && (await isAnyRunning(start.seeds ?? []));
+  if (!canCopy) throw thrown;
+  start.onDamaged?.(thrown.message);
+}
+
+function throwIfDataLoss(cluster: string, losses: readonly Damaged[]): void {
+  const [first] = losses;
+  if (first === undefined) return;
+  throw new AppError(
+    "checkpoint-damaged",
+    `the newest state of ${cluster} cannot be restored: ${first.checkpoint} is damaged: ${first.reason}`,
+    { hint: remedyForLoss(cluster), details: { damaged: losses.map(({ checkpoint }) => checkpoint) } },
+  );
+}
+
+/** The remedy that both the waiting agent and `patina status` show. */
+export function remedyForLoss(cluster: string): string {
+  const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
+  return `Start a member that still has its data, or put the object back. To accept the loss: \`patina region restore ${where} --from latest\`; --dry-run shows what is missing. See ops/runbooks/damaged-checkpoint.md`;
+}
+
+/**
+ * Whether any seed has its port open. A waiting agent opens no port, so the empty agents of a lost region do not
+ * mistake each other for members with data.
+ */
+export async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
+  return (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
 }

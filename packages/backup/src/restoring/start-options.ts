@@ -1,11 +1,10 @@
-/**
- * The settings and callbacks that a starting agent passes to `prepareDataDir`, which restores its data directory from
- * the backup if necessary. A generation is the numbered period between two restores of a cluster by an operator.
- */
+/** The settings and callbacks that a starting agent passes to `prepareDataDir`. */
 import type { Claimant, ObjectStore, OnProgress } from "@patina/checkpoint";
 import type { Wait } from "@patina/data-dir";
-import type { Say } from "./old-database.js";
 import type { Restored } from "./restore-event.js";
+
+/** Writes a line to the agent's log. */
+export type Say = (message: string, details: Readonly<Record<string, string | number>>) => void;
 
 export interface StartOptions {
   /** The object store that holds the backup, or undefined if no backup is configured. */

@@ -25,7 +25,7 @@ import {
 import { type CheckpointNote, queryImage, ReplicatedDatabase } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
 import { drill } from "../drill/drill.js";
-import { prepareDataDir } from "../restoring/restore-at-start.js";
+import { prepareDataDir } from "../restoring/prepare-data-dir.js";
 import type { StartOptions } from "../restoring/start-options.js";
 import { LostWritesWatch } from "../lost-writes/lost-writes-watch.js";
 import { checkForOldDisk } from "../lost-writes/old-disk-check.js";

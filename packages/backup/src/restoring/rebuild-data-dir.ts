@@ -1,0 +1,209 @@
+/**
+ * Builds a new data directory from checkpoints that the caller has chosen, and swaps it with the old directory. The old
+ * directory is kept under a new name ("quarantined"), such as `node.replaced-by-generation-3`.
+ *
+ * The old database may be damaged, so the steps that read it only log their failures.
+ */
+import { existsSync } from "node:fs";
+import { copyFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { AppError, messageOf, parseHoldings } from "@patina/base";
+import {
+  type Branches,
+  chainBytes,
+  DATABASE_FILE,
+  type FetchedDelta,
+  type GenerationRecord,
+  type Manifest,
+  manifestHoldings,
+  type ObjectStore,
+  type OnProgress,
+  readChain,
+  restoreDataDir,
+} from "@patina/checkpoint";
+import { describeImage, generationIn, keepDroppedRows, revokedTokenIdsIn, revokeTokensIn } from "@patina/database";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { INDEX_TABLES } from "@patina/placement";
+import { newNodeId } from "@patina/system";
+import { salvageReadable } from "../salvage/salvage-readable.js";
+import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.js";
+import type { Say, StartOptions } from "./start-options.js";
+import { tipOf, type TrustedChainSearch } from "./trust.js";
+
+/**
+ * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so
+ * stays valid when this region is restored.
+ */
+export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
+
+export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "onRestored" | "say"> {
+  readonly objects: ObjectStore;
+  readonly branches: Branches;
+  /** The record of an operator's restore, if any. The database gets the record's generation, not the checkpoint's. */
+  readonly opened?: GenerationRecord;
+  /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
+  readonly guard?: TrustedChainSearch;
+  /**
+   * If that search has found no trusted branch, the agent falls back on the checkpoint that the operator chose. There
+   * is then no `guard`, and this field has the ids that the search refused.
+   */
+  readonly refused?: readonly string[];
+  /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
+  readonly fence?: Manifest | undefined;
+  readonly onProgress?: OnProgress;
+}
+
+/** Replaces the data directory. Returns the new path of the old directory, if there was one. */
+export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<string | undefined> {
+  const { objects, nodeDir, branches, opened: operatorRestore, fence, say, onProgress } = options;
+  const [mainBranch] = branches;
+  const newest = tipOf(mainBranch);
+  const generation = operatorRestore?.generation ?? newest.generation;
+  const bytes = chainBytes(branches.flat());
+  say("this node starts from a checkpoint", { checkpoint: newest.id, generation, bytes, branches: branches.length });
+
+  const { quarantine } = await restoreDataDir({
+    objects,
+    chain: mainBranch,
+    dataDir: nodeDir,
+    replace: true,
+    quarantineName: quarantineNameIn(nodeDir, generation),
+    // An interrupted restore may have left a finished database. Reuse that database if it has the right generation.
+    isDone: (newDatabase) => generationIn(newDatabase) === generation,
+    prepare: async (newDatabase, deltas) => {
+      await buildDatabase(options, newDatabase, deltas);
+      await carryOverRows(options, newDatabase);
+      await keepOwnFiles(nodeDir, dirname(newDatabase));
+      if (fence !== undefined) saveRevertedRows(nodeDir, fence, say, newDatabase);
+    },
+    ...(onProgress === undefined ? {} : { onProgress }),
+  });
+  if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
+  options.onRestored?.({ newest, opened: operatorRestore });
+  return quarantine;
+}
+
+async function keepOwnFiles(from: string, to: string): Promise<void> {
+  for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
+}
+
+/**
+ * Returns an unused suffix for the old data directory. If an earlier restore into the same generation has taken the
+ * usual suffix, `-2`, `-3` and so on is appended.
+ */
+export function quarantineNameIn(nodeDir: string, generation: number): string {
+  const name = quarantineName(generation);
+  for (let n = 1; ; n++) {
+    const candidate = n === 1 ? name : `${name}-${n}`;
+    if (!existsSync(`${nodeDir}.${candidate}`)) return candidate;
+  }
+}
+
+export function quarantineName(generation: number): string {
+  return `replaced-by-generation-${generation}`;
+}
+
+/** Builds the database in the file `image`, which initially holds the first branch's full checkpoint. */
+async function buildDatabase(
+  chosen: RebuildDataDirOptions,
+  image: string,
+  deltas: readonly FetchedDelta[],
+): Promise<void> {
+  const { objects, branches, opened: operatorRestore, guard: search, say } = chosen;
+  applyAndVerifyChain(image, branches[0], deltas, operatorRestore);
+  const temporaryRestore = { objects, prefix: `${image}.branch-` };
+  await mergeBranches(image, branches, temporaryRestore, search);
+  if (search !== undefined) await rescueTrustedWrites(image, search, temporaryRestore);
+  // The restore command has made its own search, and may have refused other checkpoints than this agent.
+  const refusedByThisAgent = chosen.refused ?? search?.refusedIds ?? [];
+  const refusedByRestoreCommand = operatorRestore?.refused ?? [];
+  await salvageRefused(objects, image, [...refusedByThisAgent, ...refusedByRestoreCommand], say);
+}
+
+/**
+ * An operator may still want the rows of refused checkpoints. This saves those that the new `database` lacks in files
+ * beside it, for `patina salvage`.
+ */
+async function salvageRefused(
+  objects: ObjectStore,
+  database: string,
+  checkpoints: readonly string[],
+  say: Say,
+): Promise<void> {
+  for (const checkpoint of checkpoints) {
+    const { cluster, holdings } = describeImage(database);
+    const file = `salvage.refused-${checkpoint}.ndjson`;
+    try {
+      const chain = await readChain(objects, cluster, checkpoint);
+      const rows = await withTemporaryRestore({ objects, chain, prefix: `${database}.refused-` }, (copyPath) =>
+        salvageReadable(copyPath, parseHoldings(holdings), join(dirname(database), file), { restored: database, say }),
+      );
+      say("saved the rows of a refused checkpoint", { rows, file });
+    } catch (thrown) {
+      // A checkpoint that the node does not need must not keep it from starting.
+      if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$|-archived$/.test(thrown.code))) throw thrown;
+      say("cannot save the rows of a refused checkpoint", { checkpoint, reason: thrown.message });
+    }
+  }
+}
+
+/** Copies what must not go back in time from the old database. */
+async function carryOverRows(
+  { objects, nodeDir: oldDir, say }: RebuildDataDirOptions,
+  newDatabasePath: string,
+): Promise<void> {
+  const revocations = revocationsIn(oldDir, say);
+  const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
+  revokeTokensIn(newDatabasePath, revocations, writer);
+  keepOwnRows(oldDir, newDatabasePath, say);
+}
+
+/**
+ * A region can automatically remove an unreachable worker and delete its rows, although the worker is still running.
+ * If the restored database at `restoredPath` records such a removal of this worker, this saves copies of the rows
+ * from the old database, so that the agent can write them again.
+ */
+function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): void {
+  const database = join(nodeDir, DATABASE_FILE);
+  try {
+    if (existsSync(database)) keepDroppedRows(restoredPath, database);
+  } catch (thrown) {
+    say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
+  }
+}
+
+/**
+ * Saves the old database's rows that the checkpoint lacks to a file, from which an operator can write them back with
+ * `patina salvage replay`. An existing file is rewritten, because it may come from an interrupted restore. `restored`
+ * is the path of the new database, if there is one.
+ */
+export function saveRevertedRows(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
+  const database = join(nodeDir, DATABASE_FILE);
+  const path = join(nodeDir, "salvage.ndjson");
+  if (!existsSync(database)) return;
+  try {
+    // A router need not save its index of which regions run each app, because the regions publish that again.
+    const except = checkpoint.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
+    const backedUpTransactions = manifestHoldings(checkpoint);
+    const rows = salvageReadable(database, backedUpTransactions, path, { restored, except, say });
+    say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
+  } catch (thrown) {
+    // The database itself is kept, so an unreadable one must not block the recovery.
+    say("cannot save the rows that the checkpoint lacks", { reason: messageOf(thrown) });
+  }
+}
+
+/**
+ * Reads the revocations in the old database, because a restore must not make a revoked token valid again. The restore
+ * command also collects revocations, but may have missed some if this node was down, or if they arrived later.
+ */
+function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
+  const database = join(nodeDir, DATABASE_FILE);
+  try {
+    const hasOldData = generationIn(database) !== undefined;
+    if (hasOldData) return revokedTokenIdsIn(database);
+  } catch (thrown) {
+    say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
+  }
+  return new Set();
+}

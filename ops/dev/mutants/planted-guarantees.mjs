@@ -15,6 +15,27 @@ export const PLANTED_GUARANTEES = [
     test: "ops/e2e/src/security/token-destinations.slow.test.ts",
   },
   {
+    name: "leases: a dead machine returns in a rollback",
+    file: "packages/database/src/leased-rows.ts",
+    from: "new Map([...restoredRows, ...presentRows])",
+    to: "presentRows",
+    test: "packages/backup/src/leased-rows.slow.test.ts",
+  },
+  {
+    name: "leases: a late agent overwrites newer rows",
+    file: "packages/database/src/leased-rows.ts",
+    from: "{ unlessAfter: floor }",
+    to: "{}",
+    test: "packages/backup/src/leased-rows.slow.test.ts",
+  },
+  {
+    name: "leases: rows return from before an earlier rollback",
+    file: "packages/backup/src/salvage/leases.ts",
+    from: " || oldGeneration !== record.parent",
+    to: "",
+    test: "packages/backup/src/leased-rows.slow.test.ts",
+  },
+  {
     name: "files: the socket's group keeps the keys",
     file: "infra/systemd/protect-files.sh",
     from: "mode=400",

@@ -43,6 +43,7 @@ export { factsOfCheckpoint } from "./taking/facts.js";
 export { removeCheckpointTempFiles } from "./taking/taking.js";
 export { rewriteAt } from "./rewrite/at-agent.js";
 export type { Action } from "./rewrite/decide.js";
+export { watchRevertedLeases } from "./salvage/leases.js";
 export { SalvageFiles, salvageId } from "./salvage/salvage-files.js";
 export { AgentStore } from "./store/agent-store.js";
 export { CREATE_ONLY_TEST_EVERY_MS } from "./store/create-only-watch.js";

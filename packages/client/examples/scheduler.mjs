@@ -8,18 +8,26 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { connect, holdLease, sql, transact } from "../bundle/index.js"; // In your code, import from "patina".
+import { setTimeout as delay } from "node:timers/promises";
+import { connect, holdLease, PatinaError, sql, transact } from "../bundle/index.js"; // In your code, import from "patina".
 
 /** A replaced machine keeps serving for this long, so that proxies have time to learn of its removal. */
 const SERVES_ON_MS = 10_000;
+/** An agent refuses writes while it restarts or awaits its turn in a rollback, so they are retried every second. */
+const ATTEMPTS_MAX = 300;
 
 const [app = "hello", count = "3", worker = "iad-1", host = "127.0.0.1"] = process.argv.slice(2);
 const { PATINA_ADDR = "http://127.0.0.1:7107", PATINA_TOKEN: token, PATINA_CA } = process.env;
 const patina = connect(PATINA_ADDR, { token, ca: PATINA_CA && readFileSync(PATINA_CA) });
 /** @type {Map<unknown, import("node:http").Server>} */
 const running = new Map();
+/** @type {Map<unknown, string>} The addresses of the machines that should have a row, by id. */
+const listed = new Map();
+let lastChange = Promise.resolve();
 // If this scheduler dies, the machines whose ids begin with the lease's prefix become unhealthy after ten seconds.
-const lease = await holdLease(patina, `${app.toLowerCase().replaceAll(/[^a-z0-9]/g, "-")}-scheduler`);
+const lease = await holdLease(patina, `${app.toLowerCase().replaceAll(/[^a-z0-9]/g, "-")}-scheduler`, {
+  onRestore: () => void change(writeRows).then(() => console.log("repaired the rows after a restore")),
+});
 
 /** Starts an HTTP server that responds with its machine id. A real scheduler would start a container here. */
 async function start() {
@@ -31,32 +39,62 @@ async function start() {
   return { id, address: `${host}:${port}` };
 }
 
-// Replace the previous run's rows in one transaction, so that no proxy sees an empty endpoint list.
-// If a write fails, the scheduler exits, and this step repairs the rows at its next start.
-const machines = await Promise.all(Array.from({ length: Number(count) }, start));
-const deletion = sql`DELETE FROM machines WHERE app = ${app} AND worker = ${worker}`;
-const { results } = await transact(patina, [
-  deletion,
-  ...machines.map(
-    ({ id, address }) => sql`INSERT INTO machines (id, app, worker, state, address)
-      VALUES (${id}, ${app}, ${worker}, 'started', ${address})`,
-  ),
-]);
-console.log(`started ${count} machines, in place of ${results[0].rows_affected}`);
-const leave = async () => transact(patina, [deletion]).then(async () => lease.release());
-process.on("SIGINT", () => void leave().then(() => process.exit()));
+/**
+ * Runs one change at a time, and retries it if the agent is unavailable. If the change fails, the scheduler exits.
+ * @param {() => Promise<unknown>} write It must be safe to repeat.
+ */
+function change(write) {
+  return (lastChange = lastChange.then(async () => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return void (await write());
+      } catch (error) {
+        const isTemporary = error instanceof PatinaError && (error.retryable || error.code === "outcome-unknown");
+        if (!isTemporary || attempt === ATTEMPTS_MAX) throw error;
+        await delay(1000);
+      }
+    }
+  }));
+}
+
+/** Makes the rows match `listed` in one transaction, so that no proxy sees an empty endpoint list. */
+async function writeRows() {
+  const { results } = await transact(patina, [
+    sql`DELETE FROM machines WHERE app = ${app} AND worker = ${worker} AND id NOT IN (${[...listed.keys()]})`,
+    ...[...listed].map(
+      ([id, address]) => sql`INSERT INTO machines (id, app, worker, state, address)
+        VALUES (${id}, ${app}, ${worker}, 'started', ${address}) ON CONFLICT (id) DO UPDATE SET address = ${address}`,
+    ),
+  ]);
+  return results[0].rows_affected;
+}
+
+for (const { id, address } of await Promise.all(Array.from({ length: Number(count) }, start))) listed.set(id, address);
+await change(async () => console.log(`started ${count} machines, in place of ${await writeRows()}`));
+const leave = async () => {
+  listed.clear();
+  await writeRows();
+  await lease.release();
+  process.exit();
+};
+process.once("SIGINT", () => void change(leave));
 
 for await (const rows of patina.live`SELECT id FROM machines WHERE app = ${app} AND worker = ${worker} AND state = 'stopped'`) {
-  for (const { id: old } of rows) {
+  // A restore can bring back the row of a machine that was already replaced.
+  for (const { id: old } of rows.filter((row) => listed.has(row.id))) {
     const { id, address } = await start();
-    const swap = await transact(patina, [
-      sql`INSERT INTO machines (id, app, worker, state, address)
-        SELECT ${id}, app, worker, 'started', ${address} FROM machines WHERE id = ${old} AND state = 'stopped'`,
-      sql`DELETE FROM machines WHERE id = ${old} AND state = 'stopped'`,
-    ]);
-    // If the old machine was restarted or replaced since the live query saw it, stop the new machine instead.
-    const spare = swap.results[0].rows_affected === 1 ? old : id;
-    if (spare === old) console.log(`replaced ${String(old)} by ${id}`);
-    setTimeout(() => running.get(spare)?.close(() => running.delete(spare)), SERVES_ON_MS);
+    await change(async () => {
+      await transact(patina, [
+        sql`INSERT INTO machines (id, app, worker, state, address)
+          SELECT ${id}, app, worker, 'started', ${address} FROM machines WHERE id = ${old} AND state = 'stopped'`,
+        sql`DELETE FROM machines WHERE id = ${old} AND state = 'stopped'`,
+      ]);
+      // If the old machine was restarted since the live query saw it, stop the new machine instead.
+      const isReplaced = (await patina.query`SELECT 1 FROM machines WHERE id = ${id}`).length > 0;
+      const spare = isReplaced ? old : id;
+      listed.set(id, address).delete(spare);
+      if (isReplaced) console.log(`replaced ${String(old)} by ${id}`);
+      setTimeout(() => running.get(spare)?.close(() => running.delete(spare)), SERVES_ON_MS);
+    });
   }
 }

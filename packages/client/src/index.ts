@@ -9,7 +9,7 @@
  * not import other packages, or remove anything that a release has exported.
  */
 export { followApp, type FollowedApp, type LiveApp } from "./followed-app.js";
-export { holdLease, type Lease } from "./lease.js";
+export { holdLease, type Lease, type LeaseOptions } from "./lease.js";
 export {
   type CallOptions,
   type Client,

@@ -23,6 +23,19 @@ export interface Lease {
   release(): Promise<void>;
 }
 
+export interface LeaseOptions {
+  /**
+   * Called when a renewal shows that an operator has restored the region or rolled it back. The lease's rows may then
+   * be those of a checkpoint, so write them again. Agents up to 0.5.0 do not report restores.
+   */
+  readonly onRestore?: (generation: number) => void;
+}
+
+interface Renewal {
+  readonly worker: string;
+  readonly generation?: number;
+}
+
 /** A lease lasts ten seconds, so it survives a renewal that times out. */
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
@@ -39,10 +52,16 @@ const NO_SEGMENT = /^\.{0,2}$/;
  * Throws if the agent does not grant the lease. A later renewal that fails is tried again, and is reported to the
  * client's `onRetry`. Without `onRetry`, one warning is printed for each series of failures.
  */
-export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, name: string): Promise<Lease> {
+export async function holdLease<Tables extends Schema>(
+  patina: Patina<Tables>,
+  name: string,
+  { onRestore }: LeaseOptions = {},
+): Promise<Lease> {
   const reader = readerForLease(patina, name);
   const path = `/v1/registrars/${encodeURIComponent(name)}`;
-  const worker = await renew(reader, path);
+  const granted = await renew(reader, path);
+  const { worker } = granted;
+  let knownGeneration = granted.generation;
   const closed = new LinkedController(reader.signal);
   const closedSignal = closed.signal;
   const renewer = { ...reader, timeoutMs: Math.min(reader.timeoutMs, ANSWER_WITHIN_MS) };
@@ -52,8 +71,12 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
   const renewOnce = async (): Promise<void> => {
     try {
       // With `worker`, the request is rejected if the URL now leads to another worker's agent.
-      await renew(renewer, `${path}?worker=${encodeURIComponent(worker)}`);
+      const { generation } = await renew(renewer, `${path}?worker=${encodeURIComponent(worker)}`);
       isFailing = false;
+      if (generation === undefined || closedSignal.aborted) return;
+      // The callback runs outside this `try`, so that its errors are not mistaken for a failed renewal.
+      if (generation !== (knownGeneration ?? generation)) queueMicrotask(() => onRestore?.(generation));
+      knownGeneration = generation;
     } catch (thrown) {
       if (closedSignal.aborted) return;
       if (reader.onRetry !== undefined) reader.onRetry(thrown as PatinaError);
@@ -100,12 +123,12 @@ function readerForLease(patina: object, name: string): NonNullable<ReturnType<ty
   return reader;
 }
 
-/** Takes or renews the lease, and returns the name of the agent's worker. */
-async function renew(caller: Caller, path: string): Promise<string> {
+/** Takes or renews the lease. */
+async function renew(caller: Caller, path: string): Promise<Renewal> {
   return call(caller, {
     path,
     method: "PUT",
     body: {},
-    read: ({ text }) => (JSON.parse(text) as { worker: string }).worker,
+    read: ({ text }) => JSON.parse(text) as Renewal,
   });
 }

@@ -21,25 +21,27 @@ export interface Editor {
 }
 
 /** Opens an image for writing. `files` is the SQL text of a schema to start with, by default the image's own. */
-export function openImage(path: string, node = PLACEHOLDER_NODE_ID, files?: string): ReplicatedDatabase {
+export function openImage(path: string, node = PLACEHOLDER_NODE_ID, files?: string, worker = node): ReplicatedDatabase {
   const { cluster: name, generation, schema } = withConnection(path, readFacts);
   const schemaSql = files ?? schema.sql;
   return new ReplicatedDatabase({
     path,
     cluster: { name, generation },
     node,
+    worker,
     newDbId: () => PLACEHOLDER_DB_ID,
     schemaSql,
   });
 }
 
-/** Opens the image as the replica of `node`, runs `work`, and syncs its writes to disk. */
+/** Opens the image as the replica of `node` and its `worker`, runs `work`, and syncs its writes to disk. */
 export function withDatabase<T>(
   path: string,
   work: (database: ReplicatedDatabase) => T,
   node = PLACEHOLDER_NODE_ID,
+  worker = node,
 ): T {
-  const database = openImage(path, node);
+  const database = openImage(path, node, undefined, worker);
   try {
     const result = work(database);
     database.makeDurable();

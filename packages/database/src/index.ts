@@ -37,6 +37,7 @@ export {
 export { copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.js";
 export { mergeImages, mergeOrigins } from "./merge-images.js";
 export { prepareNextGeneration } from "./next-generation.js";
+export { carryOverLeases, compareLeases, type LeaseComparison } from "./leased-rows.js";
 export { copyTables } from "./copy-tables.js";
 export { schemaAt, type Select, selectIn } from "./copy-source.js";
 export type { CheckpointNote } from "./tables/checkpoint-notes.js";

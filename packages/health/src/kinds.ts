@@ -90,6 +90,8 @@ const ALERTED = {
                            "Lookups of the affected apps may miss a region"],
   "salvaged-rows":        ["problem", "has saved rows that a restore removed", SALVAGE, "guide/operate/undo.md#salvaged-rows", SAVED],
   "rolled-back-rows":     ["note",    "has saved rows from before a rollback", SALVAGE, "guide/operate/undo.md#salvaged-rows", SAVED],
+  "reverted-leases":      ["warning", "has leased rows that a restore reverted", "Restart the leases' holders, or replay their rows", "guide/use/leases.md#rollbacks",
+                           "Dead machines may receive traffic, and running machines may be missing from endpoint lists"],
   "unusable-authorities": ["problem", "cannot read a region's CA certificate", "Correct that file in borders.authorities", "guide/operate/security.md#between-the-tiers",
                            "This router may reject that region's updates, and miss its new apps"],
   "unusable-switches":    ["problem", "cannot read its switches file", "Correct the switches file", "guide/operate/global-index.md#invalid-rows-and-switches",

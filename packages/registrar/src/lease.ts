@@ -50,6 +50,9 @@ export class Lease {
   /** The report that each renewal sends. While it is undefined, the lease is not renewed. */
   #report: LeaseReport | undefined;
   #hasRequestedLease = false;
+  /** The generation that the agent served at the last renewal. */
+  #generation: number | undefined;
+  #onRestore: () => void = () => undefined;
   /** Aborting this ends the pause before the next renewal. */
   #woken = new AbortController();
 
@@ -70,6 +73,11 @@ export class Lease {
     }
     this.#hasRequestedLease = true;
     this.renewWith(report);
+  }
+
+  /** Sets the function to call when a renewal shows that the region was restored. */
+  onRestore(listener: () => void): void {
+    this.#onRestore = listener;
   }
 
   /** Sets the report for the following renewals. Pass undefined to suspend them while the rows may be out of date. */
@@ -95,7 +103,10 @@ export class Lease {
   }
 
   async #send(body: LeaseReport): Promise<void> {
-    await this.#client.call(API.renewRegistrar, { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS });
+    const request = { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS };
+    const { generation = this.#generation } = await this.#client.call(API.renewRegistrar, request);
+    if (this.#generation !== undefined && generation !== this.#generation) this.#onRestore();
+    this.#generation = generation;
   }
 
   async end(): Promise<void> {

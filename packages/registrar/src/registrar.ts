@@ -34,6 +34,7 @@ export class Registrar {
     this.#options = options;
     this.#rowSync = new RowSync(options);
     options.health.onChanged(this.wake);
+    options.lease.onRestore(this.wake);
   }
 
   /** Asks for a pass. If one is running, another follows it. */
@@ -80,7 +81,7 @@ export class Registrar {
     return lease.run(stop, (failure) => {
       if (failure !== undefined && failure !== previousFailure)
         say(`cannot renew the lease for the rows ${rows.pattern}: ${failure}`, "warning");
-      if (failure !== undefined) this.wake(); // The agent may come back with different rows, as after a restore.
+      if (failure !== undefined) this.wake(); // The agent may come back with different rows, as after losing its disk.
       previousFailure = failure;
     });
   }

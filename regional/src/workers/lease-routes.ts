@@ -17,14 +17,20 @@ import {
 import type { Context, Hono } from "hono";
 import type { OwnRegistrars } from "./own-registrars.js";
 
-/** `self` is the name of this agent's worker. */
-export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: string, events: EventsPort): void {
+/** `self` is the name of this agent's worker, and `generation` is that of its open database. */
+export function addLeaseRoutes(
+  app: Hono,
+  registrars: OwnRegistrars,
+  self: string,
+  generation: number,
+  events: EventsPort,
+): void {
   serve(app, API.renewRegistrar, async (c) => {
     const source = sourceOf(c, self);
     const report = await bodyOf(c, API.renewRegistrar);
     if (isSchedulerLease(source)) assertValidSchedulerLease(self, report);
     await registrars.renew(source, report);
-    return { worker: self };
+    return { worker: self, generation };
   });
   serve(app, API.forgetRegistrar, async (c) => {
     const source = sourceOf(c, self);

@@ -82,7 +82,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.listNamesakeMachines, () => ({ ids: availability.formerHosts.idsFromOtherHosts() }));
   addRebootRoutes(app, parts, self);
   addRegionRoutes(app, parts);
-  addLeaseRoutes(app, registrars, self, events);
+  addLeaseRoutes(app, registrars, self, parts.daemon.database.cluster.generation, events);
 }
 
 /**

@@ -18,6 +18,7 @@ import { checkpointArgument } from "./typed-times.js";
 
 const CHECKPOINT_HELP =
   "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
+const KEEP_LEASED_HELP = "keep the machines that registrars and schedulers hold under leases as they are now";
 
 export function addRegion(program: Command): void {
   const region = program
@@ -28,8 +29,11 @@ export function addRegion(program: Command): void {
   withRestoreOptions(withRegion(region.command("restore"), { orGlobal: true }))
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
     .option("--source-key-file <file>", "the key file for --source, if that store is signed or encrypted")
+    .option("--keep-leased", `with --replace, ${KEEP_LEASED_HELP}`)
     .action(passRegionTo(restore));
-  withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true })).action(passRegionTo(rollback));
+  withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true }))
+    .option("--keep-leased", KEEP_LEASED_HELP)
+    .action(passRegionTo(rollback));
   withDestructiveOptions(withCommon(withRegion(region.command("readmit"))))
     .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
     .action(passRegionTo(readmit));

@@ -6,6 +6,7 @@
 import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
 import type { RestorePlan } from "@patina/restore";
 import { counted } from "../output.js";
+import { leaseLines } from "./restore-leases-text.js";
 import { countsText, NO_ROWS, rowsText } from "./restore-text.js";
 
 /** `isCopy` means that the data comes from another fleet's store. */
@@ -17,7 +18,7 @@ export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): str
     return ["discard the index, and build it from the regions", ...userTableLines(plan), ...restart, ...schemas];
   const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...restart];
   if (running.length > 0) lines.push(revertedText(changed, isCopy));
-  lines.push(`restore ${rowsText(rows)}`);
+  lines.push(...leaseLines(plan), `restore ${rowsText(rows)}`);
   if (damaged.length > 0) lines.push(`give up ${counted(damaged.length, "damaged checkpoint")}`);
   return [...lines, ...schemas];
 }

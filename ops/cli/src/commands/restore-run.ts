@@ -19,6 +19,7 @@ import { type CommonOptions, loadFleet } from "./options.js";
 import { planLines } from "./restore-plan-text.js";
 
 export interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
+  readonly keepLeased?: boolean;
   readonly store?: string;
 }
 
@@ -49,6 +50,7 @@ export async function runRestore(
   const result = await procedure({
     fleet,
     cluster,
+    keepsLeased: options.keepLeased === true,
     isDryRun: dryRun === true,
     // Who requested the restore and why, for the audit log.
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },

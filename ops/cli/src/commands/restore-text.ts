@@ -66,8 +66,8 @@ function keptText({ ownTables }: RestorePlan): string {
 }
 
 /** Describes the other checkpoints that were merged into the restore, and newer ones that were skipped as damaged. */
-function remarks({ cluster, merged, damaged, takenAt }: RestoredCluster): string {
-  let text = "";
+function remarks({ cluster, merged, damaged, takenAt, leased }: RestoredCluster): string {
+  let text = leased?.isKept === true ? "leased rows are kept, even if they are counted as changed\n" : "";
   for (const id of merged)
     text += `merged with ${id}, which has further writes; those writes are kept, even if their rows are counted as changed\n`;
   const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");

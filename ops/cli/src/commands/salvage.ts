@@ -45,6 +45,7 @@ export function addSalvage(program: Command): void {
       "--ignore-old-moves",
       "continue even if the region may have forgotten machine moves made since the rows were written",
     )
+    .option("--leased", "also write the rows on which a running registrar or scheduler holds a lease")
     .action(replay);
   withAuditLogging(withFileSelection(salvage.command("dismiss")))
     .description("stop reporting saved rows, without deleting their files from the hosts")
@@ -102,7 +103,7 @@ async function list(files: readonly string[], flags: SalvageFlags): Promise<void
 
 async function replay(
   files: readonly string[],
-  flags: RegionFlags & RewriteFlags & DestructiveFlags & { ignoreOldMoves?: boolean },
+  flags: RegionFlags & RewriteFlags & DestructiveFlags & { ignoreOldMoves?: boolean; leased?: boolean },
 ): Promise<void> {
   const { region, dryRun = false } = flags;
   const fleet = await loadFleet(flags);
@@ -112,7 +113,7 @@ async function replay(
   const event = new CommandAuditEvent(fleet, region, "replay", subject);
   const wanted = { fleet, cluster: region, sources, filter, ignoresOldMoves: flags.ignoreOldMoves === true };
   const { finished, ...result } = await event.runAndRecordOutcome(
-    async () => replaySalvage({ ...wanted, ...rewriteOptions(flags, event) }),
+    async () => replaySalvage({ ...wanted, writesLeased: flags.leased === true, ...rewriteOptions(flags, event) }),
     eventOutcomeOfRewrite,
   );
   const changed = dryRun ? 0 : result.changes;

@@ -123,8 +123,8 @@ test("the example proxy loses no request while the example scheduler replaces ma
   await until("the new machine serves in place of the old one", async () => (await answering()).join() === wanted);
   await scheduler.stop("SIGINT");
   expect((await iad.client.query("SELECT id FROM machines WHERE app = 'shop'")).rows).toEqual([["dead"]]);
-  for (const name of ["proxy", "scheduler"])
-    expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(75);
+  for (const [name, linesMax] of Object.entries({ proxy: 75, scheduler: 105 }))
+    expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(linesMax);
 });
 
 test("the example proxy forwards WebSockets, and answers 502 if no machine accepts one", async () => {

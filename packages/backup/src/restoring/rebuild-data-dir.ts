@@ -25,6 +25,7 @@ import { describeImage, generationIn, keepDroppedRows, revokedTokenIdsIn, revoke
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
 import { newNodeId } from "@patina/system";
+import { settleLeases } from "../salvage/leases.js";
 import { salvageReadable } from "../salvage/salvage-readable.js";
 import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.js";
 import type { Say, StartOptions } from "./start-options.js";
@@ -50,6 +51,8 @@ export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "o
   readonly refused?: readonly string[];
   /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
   readonly fence?: Manifest | undefined;
+  /** The restore that began the generation. Unlike `opened`, it is also set if a later checkpoint is restored. */
+  readonly began?: GenerationRecord | undefined;
   readonly onProgress?: OnProgress;
 }
 
@@ -73,6 +76,7 @@ export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<st
     prepare: async (newDatabase, deltas) => {
       await buildDatabase(options, newDatabase, deltas);
       await carryOverRows(options, newDatabase);
+      if (options.began !== undefined) await settleLeases(options, options.began, newDatabase);
       await keepOwnFiles(nodeDir, dirname(newDatabase));
       if (fence !== undefined) saveRevertedRows(nodeDir, fence, say, newDatabase);
     },

@@ -127,7 +127,9 @@ async function restoreGeneration(
   // Just after an operator's restore, the seeds may still have their old data. A checkpoint of this generation, even a
   // damaged one, shows that a member has already restored the new data. Only then may the agent copy from its seeds.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
-  const isConfiguredToCopy = !start.bootstrap;
+  // An old database's leases can be carried over only into a restored database.
+  const keepsLeases = fence !== undefined && operatorRestore?.keepLeased === true;
+  const isConfiguredToCopy = !start.bootstrap && !keepsLeases;
   if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
 
   const restore = { start, objects, operatorRestore, nowMs, fence, search, mayCopyFromSeeds };
@@ -150,7 +152,14 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
     await requireNoLossOrRunningSeed(restore, chains);
     try {
       const orderedChains = initialCheckpointFirst(chains, operatorRestore);
-      await rebuildDataDir({ ...start, objects, ...orderedChains, fence, guard: trustedSearch });
+      await rebuildDataDir({
+        ...start,
+        objects,
+        ...orderedChains,
+        fence,
+        began: operatorRestore,
+        guard: trustedSearch,
+      });
       return "restored";
     } catch (thrown) {
       trustedSearch.ruleOutOrRethrow(chains, thrown);
@@ -209,7 +218,7 @@ async function rebuildFromInitialCheckpoint(
   if ((await objects.head(manifestKey(cluster, id))) === undefined)
     throwIfDataLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
   try {
-    await rebuildDataDir({ ...options, branches: [await readChain(objects, cluster, id)] });
+    await rebuildDataDir({ ...options, began: options.opened, branches: [await readChain(objects, cluster, id)] });
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
     throwIfDataLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);

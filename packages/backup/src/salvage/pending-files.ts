@@ -5,6 +5,7 @@
  *   NODE_DIR/state.abandoned-N.ndjson                   rows of a database that an earlier release abandoned
  *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    rows that an operator's rollback reverted
  *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
+ *   NODE_DIR/salvage.leased.ndjson                      leased rows that did not fit the restored database
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";

@@ -25,6 +25,8 @@ const generationSchema = z.object({
   manifestId: z.string().nullable(),
   /** A timestamp in decimal. All writes in this generation have greater timestamps. */
   floor: z.string().regex(/^\d{1,20}$/),
+  /** Whether each agent carries over its leases and their rows. Releases up to 0.5.0 ignore this field. */
+  keepLeased: z.boolean().optional(),
   atMs: timeSchema,
   by: z.string(),
   /** The JSON state that the restore command needs to resume after an interruption. Agents do not read it. */

@@ -30,6 +30,7 @@ export interface OpenGeneration {
   readonly floor: string;
   readonly atMs: number;
   readonly by: string;
+  readonly keepLeased?: boolean;
   /** The JSON state that the restore command needs to resume after an interruption. */
   readonly resume?: string;
 }

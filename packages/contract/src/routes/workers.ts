@@ -119,7 +119,18 @@ const registrarReport = lazy(() => {
 
 const LEASE_QUERY = { worker: text("Rejects the request unless it has reached this worker's agent.") } as const;
 
-const leased = named("Leased", () => z.object({ worker: z.string() }));
+const leased = named("Leased", () =>
+  z.object({
+    worker: z.string(),
+    generation: z
+      .number()
+      .int()
+      .optional()
+      .describe(
+        "After a renewal, the generation that the agent serves. If it changes, a restore may have reverted the lease's rows. Agents up to 0.5.0 omit it.",
+      ),
+  }),
+);
 
 export const workerRoutes = declare({
   listWorkers: {

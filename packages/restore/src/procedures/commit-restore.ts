@@ -6,6 +6,7 @@
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { recentCheckpointOf } from "./cluster-up-or-down.js";
 import { openNextGeneration } from "./generations.js";
+import { keepLeasedRows, planLeases } from "./leased-rows.js";
 import { withInitialDatabase, type InitialDatabase } from "./opening.js";
 import { planOf } from "./plan.js";
 import type { RestorePlan, RestoreCluster } from "./request.js";
@@ -41,7 +42,11 @@ export async function buildAndCommit(
     storeWithFixedList,
     { running, generation },
     async (database) => {
-      const plan = { ...(await planOf(restore, database, running, generation)), ...(mayBeRunning && { mayBeRunning }) };
+      const plan = {
+        ...(await planOf(restore, database, running, generation)),
+        ...(await planLeases(restore, database.database, running)),
+        ...(mayBeRunning && { mayBeRunning }),
+      };
       if (restore.isDryRun === true) return { plan };
       await restore.confirm?.(plan);
       // Somebody may have revoked a token while the operator was reading the plan, and the built database would make
@@ -49,8 +54,7 @@ export async function buildAndCommit(
       const runningNow = running.length > 0 ? await findRunningAgents(fleet, cluster) : running;
       const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
       if (isOutdated) return { retryWith: runningNow };
-      await commit(restore, objects, database, plan);
-      return { plan };
+      return { plan: await commit(restore, objects, database, runningNow, plan) };
     },
   );
   if ("plan" in first) return first.plan;
@@ -59,21 +63,23 @@ export async function buildAndCommit(
   say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
   return withInitialDatabase(restore, storeWithFixedList, { running: first.retryWith, generation }, async (rebuilt) => {
     const plan = await planOf(restore, rebuilt, first.retryWith, generation);
-    await commit(restore, objects, rebuilt, plan);
-    return plan;
+    const leases = await planLeases(restore, rebuilt.database, first.retryWith);
+    return commit(restore, objects, rebuilt, first.retryWith, { ...plan, ...leases });
   });
 }
 
 /**
  * Uploads the database, and commits the restore by writing the cluster's next generation number to the store. The
- * messages call that write "opening" the generation.
+ * messages call that write "opening" the generation. Returns the final plan.
  */
 async function commit(
   restore: RestoreCluster,
   objects: ObjectStore,
   database: InitialDatabase,
-  plan: RestorePlan,
-): Promise<void> {
+  running: readonly RunningAgent[],
+  confirmed: RestorePlan,
+): Promise<RestorePlan> {
+  const plan = await keepLeasedRows(restore, database, running, confirmed);
   const { say } = restore;
   const { generation } = plan;
   say(`storing it in ${objects.url}`);
@@ -81,4 +87,5 @@ async function commit(
   say(`opening generation ${generation}`);
   restore.onStage?.("opening", generation);
   await openNextGeneration(restore, objects, manifest, plan);
+  return plan;
 }

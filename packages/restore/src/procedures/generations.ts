@@ -100,6 +100,7 @@ export async function openNextGeneration(
     parent: plan.generation - 1,
     reason: requester?.reason ?? reason,
     manifestId: initialCheckpoint.id,
+    ...(restore.keepsLeased === true && { keepLeased: true }),
     // All writes of the new generation must have timestamps above this floor.
     floor: String(timestampFloorOf(initialCheckpoint, atMs)),
     atMs,
@@ -134,6 +135,6 @@ export async function markFinished(objects: ObjectStore, { cluster, generation }
 }
 
 /** Identifies a request, so that a later run can tell whether it repeats the same one. */
-function requestIdentity({ from, source, reason }: RestoreCluster): string {
-  return JSON.stringify([from, source?.url, reason]);
+function requestIdentity({ from, source, reason, keepsLeased }: RestoreCluster): string {
+  return JSON.stringify([from, source?.url, reason, ...(keepsLeased === true ? ["keep-leased"] : [])]);
 }

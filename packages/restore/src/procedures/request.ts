@@ -22,6 +22,8 @@ export interface RestoreCluster {
    *   a damaged one.
    */
   readonly mode: "restore" | "replace" | "rollback";
+  /** Whether leases and the rows that they cover keep their present state. */
+  readonly keepsLeased?: boolean;
   /** The reason to record in the object store if `asked` gives none. It also identifies a request that is resumed. */
   readonly reason: string;
   /** The details for the event log: who requested the restore, and any reason that they gave. */
@@ -94,6 +96,11 @@ export const planSchema = z.object({
   tokens: z.number().optional(),
   /** For each table, the number of rows that the restore reverts, found by comparing with a running agent. */
   changed: counts,
+  /**
+   * How many of the changed rows each lease covers, and whether they are kept instead of reverted. `unread` names the
+   * running agents whose leases could not be read.
+   */
+  leased: z.object({ isKept: z.boolean(), rows: counts, unread: z.array(z.string()) }).optional(),
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
   /** Set if no agent responded, although the cluster took this checkpoint recently. Running agents are rolled back. */

@@ -14,6 +14,7 @@ import { buildAndCommit } from "./commit-restore.js";
 import { openFleetStore } from "./fleet-store.js";
 import { presentMs, assertTimeNotInFuture, checkpointIfAhead } from "./future-timestamps.js";
 import { interruptedPlan, markFinished, nextGeneration } from "./generations.js";
+import { assertCanKeepLeased } from "./leased-rows.js";
 import { startLocalAgents } from "./local-agents.js";
 import { assertClusterState } from "./preconditions.js";
 import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
@@ -27,6 +28,7 @@ import { findRunningAgents, type RunningAgent } from "./running-agents.js";
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;
+  assertCanKeepLeased(restore);
   say(`asking the agents of ${cluster}`);
   const running = await findRunningAgents(fleet, cluster);
   const objects = await openFleetStore(fleet, cluster, { change: { work: "restore", claimant, running, isDryRun } });

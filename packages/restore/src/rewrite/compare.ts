@@ -33,6 +33,8 @@ export interface WantedTable extends Rules {
   /** The table's current schema. */
   readonly table: TableSchema;
   readonly rows: Iterable<WantedRow>;
+  /** Whether to write even the rows that a valid lease covers. */
+  readonly writesLeased?: boolean;
   /**
    * Whether a machine (an app instance) moved between regions after the wanted state. Writing its old row back could
    * then list it in two regions. `note` is the region's JSON record of the move: its state, and the other region.
@@ -49,7 +51,7 @@ export async function addDifferencesToPlan(cluster: LiveCluster, wanted: WantedT
   const { table, isLaterMove } = wanted;
   const rules: Rules = wanted; // Which kinds of write are allowed, and whether a row may change its owner.
   const holdsMachines = table.appColumn !== undefined;
-  const registrarPrefixes = holdsMachines ? await registeredPrefixes(cluster) : [];
+  const registrarPrefixes = holdsMachines && wanted.writesLeased !== true ? await registeredPrefixes(cluster) : [];
   const movedIds = new Set<string>();
   for (const [id, note] of await moveNotes(reader, table)) if (isLaterMove(id, note)) movedIds.add(id);
   const ownerColumnIndex = columnsOf(table).findIndex((name) => name === table.ownerColumn);

@@ -17,6 +17,7 @@ export async function select(
   columns: readonly string[],
   from: string,
   params: readonly SqlValue[],
+  secondsMax = QUERY_SECONDS_MAX,
 ): Promise<SqlValue[][]> {
   const cells = columns.map(
     (it) => `CASE typeof(${it}) WHEN 'text' THEN 't' || ${it} WHEN 'integer' THEN 'i' || ${it} ELSE ${it} END`,
@@ -25,10 +26,10 @@ export async function select(
     `SELECT ${cells.join()} FROM ${from}`,
     params.map((it) => (typeof it === "bigint" ? it : valueToJson(it))),
   ];
-  const request = { method: "POST", body, timeoutMs: QUERY_SECONDS_MAX * 1000 } as const;
+  const request = { method: "POST", body, timeoutMs: secondsMax * 1000 } as const;
   const rows: SqlValue[][] = [];
   let isComplete = false;
-  for await (const event of client.events(`/v1/queries?timeout=${QUERY_SECONDS_MAX}`, request)) {
+  for await (const event of client.events(`/v1/queries?timeout=${secondsMax}`, request)) {
     // A row arrives as `[rowNumber, cells]`, and a complete response ends with `eoq` (end of query).
     if (event["row"] !== undefined) rows.push((event["row"] as [number, Cell[]])[1].map(decodeCell));
     if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");

@@ -23,6 +23,8 @@ export interface Replay extends RewriteOptions, SavedRowSelection {
   readonly cluster: string;
   /** Skips `checkMovesKnown`, because the operator has checked that no selected machine has moved between regions. */
   readonly ignoresOldMoves?: boolean;
+  /** Whether to write even the rows that a valid lease covers. */
+  readonly writesLeased?: boolean;
 }
 
 export interface Replayed extends Difference {
@@ -41,11 +43,17 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
     const counts = new Map(db.prepare<[], [string, number]>("SELECT tbl, count(*) FROM rows GROUP BY 1").raw().all());
     const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
     await checkMovesKnown(db, cluster, replay);
-    const wanted = await Promise.all(tables.map(async (table) => wantedTable(db, cluster, table)));
+    const { writesLeased = false } = replay;
+    const wanted = await Promise.all(
+      tables.map(async (table) => ({ ...(await wantedTable(db, cluster, table)), writesLeased })),
+    );
     const difference = await rewrite(cluster, wanted, replay);
     const rows = [...counts.values()].reduce((a, b) => a + b, 0);
+    const hasSkippedLeased = difference.counts.some(({ outcome }) => outcome === "registered");
+    if (hasSkippedLeased) replay.say("left out: rows that a lease covers. To write them too, add --leased");
     // All files are still needed after a dry run (in which `mayWrite` is false), or if any row was left unwritten.
-    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? filesLoadedInFull : [] };
+    const isFinished = replay.mayWrite && difference.unwritten === 0 && !hasSkippedLeased;
+    return { rows, ...difference, finished: isFinished ? filesLoadedInFull : [] };
   } finally {
     db.close();
   }

@@ -1,0 +1,205 @@
+/** What a starting agent does with its leases and their rows after an operator's rollback. */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { must, type RowWrite } from "@patina/base";
+import { type Manifest, MemoryObjectStore, openGeneration, takeCheckpoint } from "@patina/checkpoint";
+import { queryImage, ReplicatedDatabase, takeImage } from "@patina/database";
+import { newDbId } from "@patina/system";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { factsOfCheckpoint, prepareDataDir, timestampFloorOf } from "./index.js";
+import type { StartOptions } from "./restoring/start-options.js";
+import { watchRevertedLeases } from "./salvage/leases.js";
+import { SalvageFiles } from "./salvage/salvage-files.js";
+
+const tableSql = (name: string, more = ""): string => `-- @app app
+-- @owner worker
+CREATE TABLE ${name} (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, address TEXT${more});
+CREATE INDEX ${name}_app ON ${name} (app);\n`;
+const nodeOf = (host: number): string => String(host).repeat(32);
+
+let dir: string;
+let nowMs: number;
+let objects: MemoryObjectStore;
+let schemaSql: string;
+let checkpoint: Manifest;
+
+const dirOf = (host: number): string => join(dir, String(host));
+const pathOf = (host: number): string => join(dirOf(host), "state.db");
+const machine = (id: string, more: RowWrite["values"] = {}): RowWrite => ({
+  table: "machines",
+  values: { id, app: "web", worker: "w1", address: "old", ...more },
+});
+const lease = (source: string, more: RowWrite["values"] = {}): RowWrite => ({
+  table: "_patina_registrars",
+  values: { worker: "w1", source, ...more },
+});
+const without = (row: RowWrite): RowWrite => ({ ...row, deleted: true });
+const machines = (): string[] => queryImage(pathOf(1), "SELECT id, address FROM machines ORDER BY 1").map(String);
+
+function at<T>(host: number, work: (database: ReplicatedDatabase) => T): T {
+  mkdirSync(dirOf(host), { recursive: true });
+  const identity = { cluster: { name: "iad", generation: 1 }, node: nodeOf(host), worker: `w${host}` };
+  const database = new ReplicatedDatabase({ ...identity, path: pathOf(host), newDbId, schemaSql });
+  try {
+    return work(database);
+  } finally {
+    database.close();
+  }
+}
+
+function write(host: number, ...rows: RowWrite[]): void {
+  const [outcome] = at(host, (database) => database.commit([{ kind: "rows", rows }], (nowMs += 1000)));
+  if (outcome?.ok === false) throw outcome.error;
+}
+
+async function checkpointOf(host: number): Promise<Manifest> {
+  const path = join(dir, `image-${++nowMs}`);
+  const taker = { node: nodeOf(host), origin: at(host, ({ origin }) => origin), version: "test" };
+  const facts = factsOfCheckpoint(await takeImage(pathOf(host), path), taker, { level: "base", atMs: nowMs });
+  return takeCheckpoint({ objects, cluster: "iad", path, facts });
+}
+
+async function rollBack(keepLeased: boolean, generation = 2): Promise<void> {
+  const floor = String(timestampFloorOf(checkpoint, (nowMs += 1000)));
+  const record = { generation, parent: generation - 1, reason: "test", by: "test", atMs: nowMs };
+  await openGeneration(objects, "iad", { ...record, manifestId: checkpoint.id, floor, keepLeased });
+}
+
+async function start(host: number, more: Partial<StartOptions> = {}): Promise<void> {
+  await prepareDataDir({
+    objects,
+    cluster: "iad",
+    nodeDir: dirOf(host),
+    bootstrap: true,
+    say: () => undefined,
+    ...more,
+  });
+}
+
+/** Another agent switches first, writes these rows, and takes the checkpoint from which the first host will start. */
+async function writeInNewGeneration(...rows: RowWrite[]): Promise<void> {
+  await start(2);
+  write(2, ...rows);
+  await checkpointOf(2);
+}
+
+const REVERTED = ["w1/blog-2/plain,old", "w1/blog/changed,old", "w1/blog/dead,old", "w1/left/1,old"];
+const KEPT = ["w1/blog-2/plain,old", "w1/blog/changed,new", "w1/blog/late,old", "w1/new/1,old"];
+
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), "patina-leased-"));
+  nowMs = Date.UTC(2026, 10, 24);
+  objects = new MemoryObjectStore("leased", () => nowMs);
+  schemaSql = tableSql("machines");
+  const name = { table: "_patina_workers", values: { node: nodeOf(1), worker: "w1" } };
+  write(1, name, lease("blog"), lease("left"), ...REVERTED.map((row) => machine(row.replace(",old", ""))));
+  checkpoint = await checkpointOf(1);
+  const changed = ["w1/blog/changed", "w1/blog-2/plain"].map((id) => machine(id, { address: "new" }));
+  const deleted = [machine("w1/blog/dead"), machine("w1/left/1"), lease("left")].map(without);
+  write(1, ...changed, ...deleted, machine("w1/blog/late"), lease("new", { lapsed: 1n }), machine("w1/new/1"));
+});
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+test("leases, their rows and their deletions are kept, and other rows are reverted", async () => {
+  await rollBack(true);
+  await start(1);
+  expect(machines()).toEqual(KEPT);
+  expect(at(1, ({ registrars }) => registrars.of("w1"))).toMatchObject([
+    { source: "blog", isLapsed: false },
+    { source: "new", isLapsed: true },
+  ]);
+  expect(existsSync(join(dirOf(1), "salvage.leased.ndjson"))).toBe(false);
+});
+
+test.each(["prepare", "sync", "quarantine", "publish", "done"])("the rows survive a stop before %s", async (step) => {
+  await rollBack(true);
+  const onProgress = ({ phase }: { phase: string }): void => {
+    if (phase === step) throw new Error("interrupted");
+  };
+  await expect(start(1, { onProgress })).rejects.toThrow("interrupted");
+  await start(1);
+  expect(machines()).toEqual(KEPT);
+});
+
+test("a late agent keeps its rows, but overwrites no write of the new generation", async () => {
+  await rollBack(true);
+  await writeInNewGeneration({ ...machine("w1/blog/changed", { address: "newest" }), claim: true });
+  await start(1, { bootstrap: false });
+  expect(machines()).toEqual(KEPT.with(1, "w1/blog/changed,newest"));
+});
+
+test.each(["removed", "replaced"])("a host that was %s keeps nothing", async (how) => {
+  const order = at(1, ({ orders }) =>
+    how === "removed"
+      ? orders.buildWrite("w1", "removal", nowMs, [nodeOf(1)])
+      : orders.buildWrite("w1", `tenure/${nodeOf(3)}`, nowMs, [nowMs]),
+  );
+  await rollBack(true);
+  await writeInNewGeneration(order);
+  await start(1);
+  expect(machines()).toEqual(REVERTED);
+});
+
+test("an agent that missed an earlier rollback does not bring its rows back", async () => {
+  await rollBack(false);
+  await rollBack(true, 3);
+  await start(1);
+  expect(machines()).toEqual(REVERTED);
+});
+
+test("an agent without its old database gets the checkpoint's rows", async () => {
+  await rollBack(true);
+  rmSync(dirOf(1), { recursive: true });
+  await start(1);
+  expect(machines()).toEqual(REVERTED);
+});
+
+test("pods are kept only by the agent that still holds their lease", async () => {
+  for (const [name, boot] of Object.entries({ own: "w1", moved: "w1", other: "w2" }))
+    write(1, lease(`k8s:${name}`, { worker: "", boot }), machine(`k8s/${name}/1`, { worker: "" }));
+  await rollBack(true);
+  await writeInNewGeneration(lease("k8s:moved", { worker: "", boot: "w2" }));
+  await start(1);
+  expect(machines()).toEqual(["k8s/own/1,old", ...KEPT]);
+});
+
+test("a machine that has left its lease for another worker does not return to its old address", async () => {
+  write(1, machine("w1/blog/changed", { worker: "w2", address: "elsewhere" }));
+  await rollBack(true);
+  await start(1);
+  expect(machines()).toEqual(KEPT.with(1, "w1/blog/changed,elsewhere"));
+});
+
+test("rows that do not fit the restored schema are saved and reported", async () => {
+  schemaSql = tableSql("machines", ", zone TEXT") + tableSql("jobs");
+  write(1, machine("w1/blog/late", { zone: "a" }), { ...machine("w1/blog/job"), table: "jobs" });
+  await rollBack(true);
+  await start(1);
+  expect(machines()).toEqual(KEPT);
+  const lines = readFileSync(join(dirOf(1), "salvage.leased.ndjson"), "utf8")
+    .trim()
+    .split("\n");
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
+    { table: "jobs", values: { id: "w1/blog/job" } },
+    { table: "machines", values: { id: "w1/blog/late", zone: "a" } },
+  ]);
+  expect(new SalvageFiles(dirOf(1), "iad", () => undefined).fault).toContain("salvage.leased.ndjson");
+});
+
+test.each(["repaired", "dismissed"])(
+  "by default the rows are reverted, and reported until they are %s",
+  async (end) => {
+    await rollBack(false);
+    await start(1);
+    expect(machines()).toEqual(REVERTED);
+    const finding = (): string | undefined => at(1, (database) => watchRevertedLeases(dirOf(1), database)());
+    expect(finding()).toContain("leased to w1/blog, w1/left,");
+    write(1, lease("left", { lapsed: 1n }), machine("w1/blog/changed", { address: "new" }));
+    expect(finding()).toContain("leased to w1/blog, and");
+    const files = new SalvageFiles(dirOf(1), "iad", () => undefined);
+    if (end === "repaired") write(1, without(machine("w1/blog/dead")));
+    else await files.dismiss(must((await files.list())[0], "a salvage file").id);
+    expect(finding()).toBeUndefined();
+  },
+);

@@ -1,0 +1,87 @@
+/**
+ * Counts the leased rows that a restore would change, and copies them into the initial database for `--keep-leased`.
+ *
+ * Each agent carries over its own leases when it switches. Without this copy, however, the first agent to switch would
+ * list the other workers' dead machines until those workers had switched too. The copy also serves agents of 0.5.0,
+ * which carry nothing over.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf, originNode } from "@patina/base";
+import { carryOverLeases, compareLeases, describeImage, type LeaseComparison } from "@patina/database";
+import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { select } from "../rewrite/exact-query.js";
+import type { InitialDatabase } from "./opening.js";
+import type { RestoreCluster, RestorePlan } from "./request.js";
+import type { RunningAgent } from "./running-agents.js";
+
+/** An agent that hangs must not hold up the restore. */
+const QUERY_SECONDS_MAX = 15;
+
+/** Throws `bad-request` if the request asks to keep leased rows where there are none. */
+export function assertCanKeepLeased({ keepsLeased, cluster, mode }: RestoreCluster): void {
+  if (keepsLeased !== true) return;
+  if (cluster === GLOBAL_CLUSTER)
+    throw new AppError("bad-request", "the global tier has no leases", { hint: "Leave out --keep-leased." });
+  if (mode === "restore")
+    throw new AppError("bad-request", "--keep-leased takes its rows from the agents' existing data", {
+      hint: "Add --replace, or leave out --keep-leased.",
+    });
+}
+
+/** Returns the plan's field `leased`, unless there is nothing to say about leases. */
+export async function planLeases(
+  restore: RestoreCluster,
+  database: string,
+  running: readonly RunningAgent[],
+): Promise<Pick<RestorePlan, "leased">> {
+  if (restore.cluster === GLOBAL_CLUSTER) return {};
+  const { leased } = await compareAgents(restore, database, running);
+  const isEmpty = Object.keys(leased.rows).length + leased.unread.length === 0;
+  return isEmpty && !leased.isKept ? {} : { leased };
+}
+
+/**
+ * Copies the running agents' leases and their rows if the request asks for that, and returns the updated plan. Call it
+ * just before the commit, because machines come and go while the operator reads the plan.
+ */
+export async function keepLeasedRows(
+  restore: RestoreCluster,
+  { database, origin, atMs }: InitialDatabase,
+  running: readonly RunningAgent[],
+  plan: RestorePlan,
+): Promise<RestorePlan> {
+  if (restore.keepsLeased !== true) return plan;
+  const { comparisons, leased } = await compareAgents(restore, database, running);
+  const editor = { node: originNode(origin), wallMs: atMs };
+  const unfit = comparisons.flatMap((comparison) => carryOverLeases(database, comparison, editor));
+  if (unfit.length > 0)
+    restore.say(`leased rows that do not fit the restored database: ${unfit.length}. Their agents will save them`);
+  const { digest, tables } = describeImage(database);
+  const rows = Object.fromEntries(Object.entries(tables).map(([table, it]) => [table, it.rows ?? 0]));
+  return { ...plan, digest, rows, leased };
+}
+
+async function compareAgents(
+  { keepsLeased = false, say }: RestoreCluster,
+  database: string,
+  running: readonly RunningAgent[],
+): Promise<{ comparisons: LeaseComparison[]; leased: NonNullable<RestorePlan["leased"]> }> {
+  // An agent that has missed a restore may still have the bad rows that the restore removed.
+  const newest = Math.max(...running.map(({ generation }) => generation));
+  const current = running.filter(({ generation }) => generation === newest);
+  const unread: string[] = [];
+  const results = await mapLimited(current, async ({ api, name }) => {
+    const client = new PatinaClient(api);
+    try {
+      return [await compareLeases(async (...query) => select(client, ...query, QUERY_SECONDS_MAX), database)];
+    } catch (thrown) {
+      say(`cannot read the leases of ${name}: ${messageOf(thrown)}`);
+      unread.push(name);
+      return [];
+    }
+  });
+  const comparisons = results.flat();
+  const changed = comparisons.flatMap(({ leases }) => leases).filter(({ rows }) => rows.length > 0);
+  const rows = Object.fromEntries(changed.map((lease) => [lease.name, lease.rows.length]));
+  return { comparisons, leased: { isKept: keepsLeased, rows, unread: unread.sort() } };
+}

@@ -1,7 +1,16 @@
 /** Rollbacks of a region in which schedulers hold leases, with and without `--keep-leased`. */
 import { EXIT } from "@patina/base";
 import { holdLease } from "@patina/client";
-import { type Fleet, type Host, outputOf } from "@patina/testkit";
+import {
+  buildRelease,
+  type Fleet,
+  type Host,
+  LAST_RELEASE,
+  needsRelease,
+  outputOf,
+  patinaIn,
+  runCommand,
+} from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { findingsOf } from "../testing/disks.js";
 import { startExample } from "../testing/examples.js";
@@ -99,4 +108,21 @@ test("--keep-leased keeps the rows of a running agent, and of one that returns l
   await outputOf(inRegion("region", "restore", "--from", checkpoint, "--replace", "--keep-leased"));
   await fleet.untilEqual("iad");
   await expectPassing(first, running);
+});
+
+test("the last release follows such a rollback, and can plan the next one", needsRelease(LAST_RELEASE), async () => {
+  const release = buildRelease(LAST_RELEASE);
+  await second.downgrade(release);
+  const lease = await holdLease(clientAt(second), "mine");
+  onTestFinished(() => lease.close());
+  await runOnly(second, "dead");
+  const checkpoint = await checkpointOf(fleet);
+  await runOnly(second, "running");
+  const running = await machineIds(second);
+  const rollback = ["region", "rollback", "--region", "iad", "--to", checkpoint];
+  await outputOf(fleet.patina(...rollback, "--keep-leased"));
+  await fleet.untilEqual("iad");
+  expect(await machineIds(second)).toEqual(running);
+  const plan = await outputOf(runCommand(process.execPath, [patinaIn(release), ...rollback, "--dry-run"], fleet.env));
+  expect(plan).toContain(`would start generation ${(await generationAt(second)) + 1}`);
 });

@@ -6,11 +6,13 @@
  * which carry nothing over.
  */
 import { PatinaClient } from "@patina/api/client";
+import { revocationTimesByNode } from "@patina/backup";
 import { AppError, messageOf, originNode } from "@patina/base";
 import { carryOverLeases, compareLeases, describeImage, type LeaseComparison } from "@patina/database";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { select } from "../rewrite/exact-query.js";
 import type { InitialDatabase } from "./opening.js";
+import { revokedHostsOf } from "./replica-records.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
@@ -62,13 +64,15 @@ export async function keepLeasedRows(
 }
 
 async function compareAgents(
-  { keepsLeased = false, say }: RestoreCluster,
+  { cluster, keepsLeased = false, say }: RestoreCluster,
   database: string,
   running: readonly RunningAgent[],
 ): Promise<{ comparisons: LeaseComparison[]; leased: NonNullable<RestorePlan["leased"]> }> {
+  const revoked = revocationTimesByNode(await revokedHostsOf(running, cluster));
+  const trusted = running.filter(({ node }) => !revoked.has(node));
   // An agent that has missed a restore may still have the bad rows that the restore removed.
-  const newest = Math.max(...running.map(({ generation }) => generation));
-  const current = running.filter(({ generation }) => generation === newest);
+  const newest = Math.max(...trusted.map(({ generation }) => generation));
+  const current = trusted.filter(({ generation }) => generation === newest);
   const unread: string[] = [];
   const results = await mapLimited(current, async ({ api, name }) => {
     const client = new PatinaClient(api);

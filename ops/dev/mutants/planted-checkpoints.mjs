@@ -155,6 +155,13 @@ export const PLANTED_CHECKPOINTS = [
     test: COLLECTION,
   },
   {
+    name: "pruning does not protect a manual base",
+    file: `${CHECKPOINT}/gc/inventory.ts`,
+    from: "isManual: manifest?.manual === true",
+    to: "isManual: false",
+    test: `${CHECKPOINT}/gc/prune.test.ts`,
+  },
+  {
     name: "retention ignores pins",
     file: `${CHECKPOINT}/retention/retention.ts`,
     from: "for (const [id, why] of facts.pinned) keep(id, why);",

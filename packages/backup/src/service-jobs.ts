@@ -34,8 +34,8 @@ export class BackupJobs {
     this.#drillRunner = new DrillRunner({ cluster, nodeDir, nodeId, livePath: databasePath }, location);
   }
 
-  async takeAndAnnounceBase(): Promise<Manifest> {
-    const manifest = await this.writer.takeBase();
+  async takeAndAnnounceBase({ isManual = false } = {}): Promise<Manifest> {
+    const manifest = await this.writer.takeBase({ isManual });
     await this.announceTaken(manifest);
     return manifest;
   }

@@ -32,7 +32,7 @@ export function createApi(context: BackupContext, jobs: BackupJobs, upkeep: Upke
   return new Checkpoints({
     ...membership,
     cluster: membership.cluster.name,
-    takeBase: async () => jobs.takeAndAnnounceBase(),
+    takeBase: async () => jobs.takeAndAnnounceBase({ isManual: true }),
     deltas: jobs.deltaThread, // The background thread for incremental checkpoints.
     drill: async (id) => upkeep.drill(id), // `Upkeep` runs every drill, because it must learn of every failed drill.
     status,

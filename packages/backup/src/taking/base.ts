@@ -21,11 +21,13 @@ export interface BaseRequest extends StoreLocation {
   readonly roomBytes: number;
   /** Identifies this agent in the checkpoint's manifest. */
   readonly taker: Taker;
+  /** Whether a user asked for this base. */
+  readonly isManual?: boolean;
 }
 
 /** Returns the checkpoint's id. Throws `not-ready` for an incomplete database, and `store-failed` for a damaged one. */
 export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
-  const { databasePath, imagePath, taker } = request;
+  const { databasePath, imagePath, taker, isManual = false } = request;
   // Contact the store first, so that the database is not copied in vain if the store is down. This also protects the
   // upload, because the store's client waits out an outage only if the store has responded before.
   await objects.now();
@@ -43,7 +45,7 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
     objects,
     cluster: image.cluster,
     path: imagePath,
-    facts: { ...facts, isScrubbed: true },
+    facts: { ...facts, isScrubbed: true, isManual },
     pack: async (plain) => {
       const packed = await packInCallingThread(plain);
       await delay(pace.restMs(plain.length));

@@ -56,6 +56,7 @@ function openAgent() {
     rmSync(nodeDir, { recursive: true });
   });
   return {
+    taking,
     write,
     note,
     /** Members do not know of it until `note`. */
@@ -128,4 +129,11 @@ test("deltas go on after the old base if deletions were forgotten during the upl
   note(uploading);
   write({ table: "t", values: { id: "b" } });
   expect([await delta("d0"), await latestBase()]).toEqual(["d0", old.id]);
+});
+
+test("a base is manual if a user is among the callers that share it, and needs no newer reader", async () => {
+  const { taking, base } = openAgent();
+  const [running, shared] = await Promise.all([base(), taking.takeBase({ isManual: true }), base()]);
+  expect([running.manual, shared.manual, (await base()).manual]).toEqual([undefined, true, undefined]);
+  expect(shared.minReader).toBe(running.minReader);
 });

@@ -42,6 +42,8 @@ export class CheckpointWriter {
   readonly #baseRuns = new SharedRuns(async () => this.#takeBase());
   readonly #skippedBase: SkippedBase;
   readonly #parents: DeltaParents;
+  /** Callers may share the next base, which is manual if any of them is a user. */
+  #isNextBaseManual = false;
 
   constructor(options: CheckpointWriterOptions) {
     this.#options = options;
@@ -57,17 +59,20 @@ export class CheckpointWriter {
    * First waits for any base that is in progress. Throws `disk-full`, `not-ready` if this replica is
    * incomplete, or `divergence` if replicas have the same transactions but different rows.
    */
-  async takeBase(): Promise<Manifest> {
+  async takeBase({ isManual = false } = {}): Promise<Manifest> {
     this.#options.divergence.throwIfDiverged();
+    this.#isNextBaseManual ||= isManual;
     return this.#baseRuns.run();
   }
 
   async #takeBase(): Promise<Manifest> {
     const { nodeDir, takeBase, objects, database, beforeTaking } = this.#options;
+    const isManual = this.#isNextBaseManual;
+    this.#isNextBaseManual = false;
     await beforeTaking?.();
     return withTempFile(join(nodeDir, IMAGE_FILE), async (imagePath) => {
       const roomBytes = await assertDiskSpace(nodeDir, leastImageBytes(database));
-      const id = await takeBase({ imagePath, roomBytes, taker: this.#taker });
+      const id = await takeBase({ imagePath, roomBytes, taker: this.#taker, isManual });
       return readManifest(objects, database.cluster.name, id);
     });
   }

@@ -14,7 +14,7 @@ export interface CheckpointWriterOptions {
   /** The worker thread that reads the changed rows for a delta. */
   readonly deltas: DeltaThread;
   /** Takes a base in a child process, and returns its id. */
-  readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker">) => Promise<string>;
+  readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker" | "isManual">) => Promise<string>;
   readonly nodeDir: string;
   readonly nodeId: string;
   /** Returns the CA that issued this node's current certificate. */

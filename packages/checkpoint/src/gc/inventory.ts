@@ -73,7 +73,7 @@ async function readManifests(
       if (!isDamage(error)) throw error;
       contents.unreadable.push({ id, takenAtMs, error });
     }
-    contents.stored.push({ ...checkpoint, parent: manifest?.parent ?? null });
+    contents.stored.push({ ...checkpoint, parent: manifest?.parent ?? null, isManual: manifest?.manual === true });
     contents.chunks.set(id, manifest?.content.chunks.map((chunk) => chunkKeyOf(objects, cluster, chunk)) ?? []);
   });
   return contents;

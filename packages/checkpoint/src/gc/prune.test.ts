@@ -68,3 +68,21 @@ test("expired claims, pins and trash lists are deleted", async () => {
   const lists = await world.bucket.list(trashPrefix("iad"));
   expect(lists.map(({ modifiedAtMs }) => modifiedAtMs)).toEqual([world.nowMs]); // Marked again, because no sweep ran in time.
 });
+
+test.each([
+  { policy: "standard", isManual: true, expiresOnDay: 8 },
+  { policy: "standard", isManual: false, expiresOnDay: 3 },
+  { policy: "short", isManual: true, expiresOnDay: 3 },
+] as const)("an unverified base expires as its policy says: %o", async ({ policy, isManual, expiresOnDay }) => {
+  const world = new World();
+  const { id } = await world.take(1, undefined, { isManual });
+  for (let day = 1; day <= expiresOnDay; day++) {
+    world.nowMs += DAY;
+    await world.verifiedBase(100 + day);
+    const { go } = await world.prune(undefined, { policy });
+    expect(
+      go.some((it) => it.id === id),
+      `day ${day}`,
+    ).toBe(day === expiresOnDay);
+  }
+});

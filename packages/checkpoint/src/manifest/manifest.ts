@@ -86,6 +86,8 @@ const manifestSchema = z.object({
    * reader.
    */
   scrubbed: z.literal(true).optional(),
+  /** Set if a user asked for this base, so that pruning keeps it longer. Releases up to 0.5.0 ignore the field. */
+  manual: z.literal(true).optional(),
   /** The size, hash and chunks of the image or the delta. */
   content: contentSchema,
 });
@@ -107,6 +109,7 @@ export interface CheckpointFacts {
   readonly hlc: bigint;
   readonly digest: string;
   readonly isScrubbed?: boolean;
+  readonly isManual?: boolean;
   readonly tables: Readonly<Record<string, { readonly rows: number | null; readonly digest: string }>>;
 }
 
@@ -132,6 +135,7 @@ export function buildManifest(cluster: string, facts: CheckpointFacts, described
     digest: facts.digest,
     tables: facts.tables,
     ...(facts.isScrubbed === true && { scrubbed: true }),
+    ...(facts.isManual === true && { manual: true }),
     content: described,
   };
   const parsed = manifestSchema.omit({ id: true }).safeParse(fields);

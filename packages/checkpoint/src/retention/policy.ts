@@ -18,12 +18,17 @@ export interface RetentionPolicy {
    * every 10 seconds, a `d1` every 5 minutes, and a `d2` every hour.
    */
   readonly deltaMs: Readonly<Record<Exclude<Level, "base">, number>>;
+  /** How long a manual base, which a user asked for, is kept. This is also counted back from the newest checkpoint. */
+  readonly manualMs: number;
   /** The number of verified bases that are kept in any case. */
   readonly verifiedMin: number;
 }
 
 const HOUR_MS = 3_600_000;
 const VERIFIED_MIN = 3;
+
+/** `manualMs` protects only this many of the newest manual bases, so that a script cannot fill the store with them. */
+export const MANUAL_BASES_MAX = 20;
 
 export const RETENTION_POLICIES = {
   /**
@@ -35,6 +40,7 @@ export const RETENTION_POLICIES = {
     weekly: 5,
     monthly: 12,
     deltaMs: { d0: 48 * HOUR_MS, d1: 7 * 24 * HOUR_MS, d2: 14 * 24 * HOUR_MS },
+    manualMs: 7 * 24 * HOUR_MS,
     verifiedMin: VERIFIED_MIN,
   },
   /** For data that must be forgotten: nothing older than about a week is kept. */
@@ -43,6 +49,7 @@ export const RETENTION_POLICIES = {
     weekly: 0,
     monthly: 0,
     deltaMs: { d0: 24 * HOUR_MS, d1: 48 * HOUR_MS, d2: 4 * 24 * HOUR_MS },
+    manualMs: 0,
     verifiedMin: VERIFIED_MIN,
   },
 } as const satisfies Readonly<Record<string, RetentionPolicy>>;

@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import { type Level, LEVELS, manifestIdFor } from "../manifest/keys.js";
 import { safetyObjections } from "./safety-checks.js";
 import { limitDeletedBases } from "./deletion-limit.js";
-import { RETENTION_POLICIES } from "./policy.js";
+import { MANUAL_BASES_MAX, RETENTION_POLICIES } from "./policy.js";
 import { decideRetention, type StoredCheckpoint, type RetentionFacts } from "./retention.js";
 
 const HOUR = 3_600_000;
@@ -201,3 +201,9 @@ test("any history keeps three verified bases, if there were three, and complete 
 function byAge(a: StoredCheckpoint, b: StoredCheckpoint): number {
   return a.generation - b.generation || a.takenAtMs - b.takenAtMs || (a.id < b.id ? -1 : 1);
 }
+
+test("only the newest manual bases are protected", () => {
+  const manual = Array.from({ length: MANUAL_BASES_MAX + 1 }, (_, i) => ({ ...checkpoint(START + i), isManual: true }));
+  const daily = dailyBases(5).slice(1);
+  expect(ids(decide([...manual, ...daily], { verified: new Set(ids(daily)) }).go)).toEqual(ids(manual.slice(0, 1)));
+});

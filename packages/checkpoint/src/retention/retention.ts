@@ -11,12 +11,13 @@
  */
 import { isFutureDated } from "../manifest/future-dated.js";
 import { type IdParts, LEVELS } from "../manifest/keys.js";
-import type { RetentionPolicy } from "./policy.js";
+import { MANUAL_BASES_MAX, type RetentionPolicy } from "./policy.js";
 
 /** A checkpoint in the store, and the parent that it applies to. */
 export interface StoredCheckpoint extends IdParts {
   readonly id: string;
   readonly parent: string | null;
+  readonly isManual?: boolean;
 }
 
 export interface RetentionFacts {
@@ -64,6 +65,8 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
   for (const { id } of futureDated) keep(id, "dated in the future, so its age is unknown");
   keepNewest(newestFirst, keep);
   keepBases(newestFirst, facts.verified, policy, keep);
+  const recentManual = newestFirst.filter((it) => it.isManual === true && asOfMs - it.takenAtMs <= policy.manualMs);
+  for (const { id } of recentManual.slice(0, MANUAL_BASES_MAX)) keep(id, "a manual base within its retention period");
   for (const { id, level, takenAtMs } of newestFirst) {
     if (level !== "base" && asOfMs - takenAtMs <= policy.deltaMs[level])
       keep(id, `a ${level} within its retention period`);

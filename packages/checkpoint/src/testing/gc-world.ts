@@ -6,14 +6,14 @@ import { afterAll, expect } from "vitest";
 import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { readChain } from "../manifest/read-chain.js";
 import { chunkPrefix } from "../manifest/keys.js";
-import type { Manifest } from "../manifest/manifest.js";
+import type { CheckpointFacts, Manifest } from "../manifest/manifest.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { ObjectStore } from "../object-store.js";
 import { recordProof } from "../proof/proof.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "./sample.js";
 import { verifyCheckpoint } from "../restoring/verify.js";
-import { prune, type PruneReport } from "../gc/prune.js";
+import { prune, type PruneOptions, type PruneReport } from "../gc/prune.js";
 
 export const HOUR = 3_600_000;
 export const DAY = 24 * HOUR;
@@ -52,8 +52,8 @@ export class World {
     };
   }
 
-  async take(seed: number, objects: ObjectStore = this.bucket): Promise<Manifest> {
-    const facts = sampleFacts({ takenAtMs: this.nowMs });
+  async take(seed: number, objects: ObjectStore = this.bucket, more: Partial<CheckpointFacts> = {}): Promise<Manifest> {
+    const facts = sampleFacts({ takenAtMs: this.nowMs, ...more });
     const limits = { chunkBytes: 16_384, concurrency: 1 };
     return takeCheckpoint({ objects, cluster: "iad", path: await imagePath(seed), facts, limits });
   }
@@ -69,10 +69,7 @@ export class World {
     return (await readChain(this.bucket, "iad", id)).at(-1) as Manifest;
   }
 
-  async prune(
-    objects: ObjectStore = this.bucket,
-    changes: { force?: boolean; isDryRun?: boolean; noted?: readonly string[] } = {},
-  ): Promise<PruneReport> {
+  async prune(objects: ObjectStore = this.bucket, changes: Partial<PruneOptions> = {}): Promise<PruneReport> {
     const by = `run${++this.runs}`;
     return prune({ objects, cluster: "iad", policy: "short", noted: [], by, isDryRun: false, force: true, ...changes });
   }

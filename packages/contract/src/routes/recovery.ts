@@ -57,6 +57,7 @@ const manifest = named("Manifest", () =>
       .literal(true)
       .optional()
       .describe("Set if the agent that took this base has recomputed the hash of every row."),
+    manual: z.literal(true).optional().describe("Set if this base was requested through the API."),
     content: z.object({ bytes: z.int(), sha256: z.string(), chunks: z.array(chunk()) }),
   }),
 );

@@ -162,6 +162,13 @@ export const PLANTED_CHECKPOINTS = [
     test: `${CHECKPOINT}/gc/prune.test.ts`,
   },
   {
+    name: "pruning deletes the parent of a locked delta",
+    file: `${CHECKPOINT}/gc/sweep.ts`,
+    from: "if (neededByLocked.has(id)) continue;",
+    to: "",
+    test: `${CHECKPOINT}/gc/prune.test.ts`,
+  },
+  {
     name: "retention ignores pins",
     file: `${CHECKPOINT}/retention/retention.ts`,
     from: "for (const [id, why] of facts.pinned) keep(id, why);",

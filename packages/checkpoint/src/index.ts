@@ -29,7 +29,7 @@ export { readChain } from "./manifest/read-chain.js";
 export { type Branches, type Chain, ChainSearch } from "./manifest/chain-search.js";
 export type { Damaged } from "./manifest/known-damage.js";
 export { damagedCheckpoint, attributeDamageTo, type Finding } from "./manifest/damage.js";
-export { isDamage, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
+export { isDamage, isLocked, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";

@@ -80,6 +80,11 @@ export function isUnreadable(thrown: unknown): thrown is AppError {
   return isDamage(thrown) || failureOf(thrown) === "absence";
 }
 
+/** Whether a bucket's lock rule protects the object. Unlike a missing permission, this leaves older objects deletable. */
+export function isLocked(thrown: unknown): boolean {
+  return thrown instanceof AppError && thrown.details["deniedBy"] === "lock";
+}
+
 /** Whether Patina itself rejected the store, because it does not match the fleet or the key. */
 export function isWrongStore(thrown: unknown): boolean {
   return thrown instanceof AppError && thrown.code in WRONG_STORE_CODES;

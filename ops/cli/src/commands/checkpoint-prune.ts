@@ -113,5 +113,6 @@ function textOf({ cluster, keep, go, objections, isDryRun, marked, swept }: Prun
     : `${cluster}: ${marked.manifests} checkpoints and ${marked.objects} objects marked, to be deleted by a run a day from now; ` +
       `${swept.manifests} checkpoints and ${swept.objects} objects (${swept.bytes} bytes) deleted.`;
   const refused = objections.map((objection) => pc.red(`${objection}\n`)).join("");
-  return `${renderTable(["", "checkpoint", "why"], rows)}${refused}${done}\n`;
+  const locked = swept.locked === undefined ? "" : " Objects that the bucket has locked are left for a later run.";
+  return `${renderTable(["", "checkpoint", "why"], rows)}${refused}${done}${locked}\n`;
 }

@@ -11,6 +11,7 @@
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { S3ObjectStore } from "../s3/s3-object-store.js";
+import { isLocked } from "../store-failure.js";
 import { examineBucket } from "./examine-bucket.js";
 import { advice, bad, type Examination, good, type StoreUsability, type Probe, probe } from "./examination.js";
 import { probeSharing } from "./sharing.js";
@@ -121,6 +122,10 @@ async function probeDelete(objects: ObjectStore, key: string): Promise<Omit<Prob
   try {
     await objects.delete(key);
   } catch (error) {
+    if (isLocked(error))
+      return advice(
+        "a lock rule protects new objects: pruning waits for each lock to expire, and the folder doctor/ stays",
+      );
     if (!(error instanceof AppError) || error.code !== "object-store-access-denied") throw error;
     return advice("not allowed: use other credentials to prune checkpoints and to delete the folder doctor/");
   }

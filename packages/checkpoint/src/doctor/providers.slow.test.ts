@@ -148,3 +148,17 @@ test.each<[Habits["versioning"], string, string, string]>([
     expect(level).toBe("create-only");
   },
 );
+
+test.each([403, 409] as const)("a bucket of R2 stays usable under a lock rule that answers %i", async (locksWith) => {
+  const provider = await start({});
+  await open(provider.url).putIfAbsent("v1/old", Buffer.from("first"));
+  provider.habits = { locksWith };
+  const reopened = open(provider.url);
+  expect(await reopened.putIfAbsent("v1/new", Buffer.from("first"))).toBe("created");
+  expect(await reopened.putIfAbsent("v1/old", Buffer.from("second"))).toBe("exists");
+  await expect(reopened.delete("v1/old")).rejects.toMatchObject({ code: "object-store-access-denied" });
+  expect(provider.exchanges.filter(({ method }) => method === "DELETE")).toHaveLength(1);
+  const { level, probes } = await examineStore(reopened, options);
+  expect(level).toBe("create-only");
+  expect(probes.find(({ question }) => question === "delete")?.found).toContain("a lock rule");
+});

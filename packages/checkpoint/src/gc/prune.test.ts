@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { chunkKey, claimPrefix, damagedPrefix, manifestKey, trashPrefix } from "../manifest/keys.js";
+import { s3Error } from "../s3/s3-error.js";
 import { claimPeriod } from "../schedule/claim.js";
 import { markDamaged } from "./damage-marks.js";
 import { GRACE_MS, TRASH_FOR_MS } from "./gc-timing.js";
@@ -85,4 +86,25 @@ test.each([
       `day ${day}`,
     ).toBe(day === expiresOnDay);
   }
+});
+
+test.each([1, 0])("a locked delta of generation %i stays whole while the rest is pruned", async (generation) => {
+  const { world, old } = await World.withOld();
+  const delta = await world.take(2, undefined, {
+    level: "d0",
+    parent: old.id,
+    takenAtMs: old.takenAtMs + 1,
+    generation,
+  });
+  const key = manifestKey("iad", delta.id);
+  const context = { verb: "delete", key, url: "s3://r2", bucket: "r2", skewMs: undefined, earlier: undefined };
+  const locked = world.seenBy((_, request) => {
+    if (request === `delete ${key}`) throw s3Error({ Code: "ObjectLockedByBucketPolicy" }, context);
+  });
+  await world.prune(locked);
+  world.nowMs += DAY;
+  expect((await world.prune(locked)).swept).toMatchObject({ manifests: 3, locked: 1 });
+  await expectIntact(world);
+  await expectCleanAfter(world, 2);
+  expect(await listCheckpoints(world.bucket, "iad")).toHaveLength(5);
 });

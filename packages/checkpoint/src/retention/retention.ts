@@ -40,7 +40,7 @@ export interface Retention {
   /** The time of the newest checkpoint, from which ages are measured. */
   readonly asOfMs: number;
   readonly keep: readonly Verdict[];
-  /** The checkpoints to delete. They are sorted newest first, so that a delta is deleted before its parent. */
+  /** The checkpoints to delete, newest first. */
   readonly go: readonly Verdict[];
 }
 

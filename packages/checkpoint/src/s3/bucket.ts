@@ -14,7 +14,7 @@ import type { ObjectFacts, StoredObject } from "../object-store.js";
 import { yieldingSlices } from "../yielding-slices.js";
 import { checkDigest, factsInHeadReply, nextPageToken, objectsIn, readBody } from "./replies.js";
 import type { Attempt } from "./retries.js";
-import { nameOf, statusOf } from "./s3-error.js";
+import { isLockRefusal, nameOf, statusOf } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 import type { S3Location } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
@@ -111,6 +111,8 @@ export class S3Bucket {
   async #failedBecauseExists(key: string, putError: unknown, abortSignal: AbortSignal): Promise<boolean> {
     // Status 412 means that If-None-Match found an existing object.
     if (statusOf(putError) === 412) return true;
+    // R2 checks its lock rules before If-None-Match. Confirm that the object exists, or the write would be lost.
+    if (isLockRefusal(putError)) return (await this.#getObject(key, abortSignal)) !== undefined;
     // R2 and Google accept one write per key per second, so the loser of a race may get 429 instead of 412.
     if (statusOf(putError) !== 429) return false;
     if (key === CREATE_ONLY_PROBE) return false; // Throttling does not show that the server respects If-None-Match.

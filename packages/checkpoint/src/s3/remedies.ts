@@ -19,6 +19,12 @@ export const DENIED: Remedy = {
   hint: "Allow them to get, put and list objects under the prefix. They need to delete objects only if they prune checkpoints. If this is another cluster's store, use that cluster's credentials instead.",
 };
 
+export const LOCKED: Remedy = {
+  code: "object-store-access-denied",
+  what: "a lock rule of the bucket protects the object",
+  hint: "Try again when the object's lock has expired, or shorten the bucket's lock rule.",
+};
+
 export const KEY_UNKNOWN: Remedy = {
   code: "object-store-key-unknown",
   what: "the store does not know this access key id",
@@ -126,6 +132,7 @@ export const REMEDIES: Readonly<Record<string, Remedy>> = {
   InvalidToken: EXPIRED,
   AccessDenied: DENIED,
   AllAccessDisabled: DENIED,
+  ObjectLockedByBucketPolicy: LOCKED, // From R2, with status 403 or 409.
   NoSuchBucket: {
     code: "object-store-bucket-absent",
     what: "the bucket does not exist",

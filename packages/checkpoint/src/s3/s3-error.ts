@@ -13,6 +13,7 @@ import {
   DENIED,
   EXPIRED,
   KEY_UNKNOWN,
+  LOCKED,
   NOT_S3,
   REMEDIES,
   REMEDIES_BY_STATUS,
@@ -56,6 +57,7 @@ export function s3Error(
   const details: Record<string, string | number> = { object: key, store: url, bucket };
   if (skew !== undefined) details["skewMs"] = skew;
   if (failure !== undefined) details["failure"] = failure;
+  if (remedy === LOCKED) details["deniedBy"] = "lock";
   const message = `cannot ${verb} ${key || "the objects"} in ${url}: ${what}${suffix}`;
   const hint = hintFor(remedy, ignoredProxy);
   return new AppError(remedy?.code ?? "object-store", message, { cause: thrown, hint, details });
@@ -107,7 +109,11 @@ export function isOneOffFailure(thrown: unknown): boolean {
   // writes.
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
   const isClockError = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
-  return isClockError || status === 409 || remedy === CORRUPT;
+  return isClockError || (status === 409 && remedy !== LOCKED) || remedy === CORRUPT;
+}
+
+export function isLockRefusal(thrown: unknown): boolean {
+  return remedyOf(thrown) === LOCKED;
 }
 
 export function isClosedConnection(thrown: unknown): boolean {

@@ -11,6 +11,7 @@ import {
   type Claimant,
   foreignStoreError,
   ignoredProxyWarning,
+  isLocked,
   manifestKey,
   type ObjectStore,
   checkOwnership,
@@ -80,6 +81,8 @@ async function checkPermissions(objects: ObjectStore, cluster: string, retention
     await objects.delete(key);
     return [];
   } catch (thrown) {
+    if (isLocked(thrown))
+      return [note("checkpoint store", `${objects.url} has a lock rule, so checkpoints stay until their locks expire`)];
     if (!(thrown instanceof AppError && thrown.code === "object-store-access-denied")) throw thrown;
     const text = `checkpoint.retention is "${retention}", but this host may not delete in ${objects.url}`;
     const hint =

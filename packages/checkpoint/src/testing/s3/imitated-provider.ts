@@ -13,6 +13,8 @@ export interface Habits {
   readonly conditions?: "ignored" | "refused";
   /** A second write of a key within this time gets 429, before any other check. */
   readonly writeGapMs?: number;
+  /** Overwriting or deleting an object gets this status, before If-None-Match is checked, as under a lock rule of R2. */
+  readonly locksWith?: 403 | 409;
   /** A DELETE of an absent object gets 404. */
   readonly deletesOnlyPresent?: boolean;
   /** Default: the bucket has never had versions. */
@@ -106,6 +108,9 @@ export class ImitatedProvider {
   }
 
   #ofObject(asked: IncomingMessage, key: string, sent: Buffer): Reply {
+    const { locksWith } = this.habits;
+    const changesObject = this.objects.has(key) && (asked.method === "PUT" || asked.method === "DELETE");
+    if (locksWith !== undefined && changesObject) return refusal(locksWith, "ObjectLockedByBucketPolicy");
     if (asked.method === "PUT") return this.#put(asked, key, sent);
     if (asked.method === "DELETE") this.#deleted.add(key);
     if (asked.method === "DELETE" && (this.objects.delete(key) || this.habits.deletesOnlyPresent !== true))

@@ -32,6 +32,7 @@ import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
 import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
 import { CommandAuditEvent } from "../operations/operation.js";
+import { setTargetFleet } from "../operations/target-fleet.js";
 import { note } from "../output.js";
 import { fleetToCheck, assertOldKeysUnused, ownerOfStore } from "./checkpoint-key-checks.js";
 import { rotationTarget, findFleetUsingKeyFile } from "./checkpoint-key-target.js";
@@ -124,6 +125,7 @@ async function retireKeys({ url, objects, keyFile, ring }: Rotation, options: Ro
   if (options.force !== true) await assertOldKeysUnused(objects.url, ring, fleet);
   const [currentKey, ...oldKeys] = ring.keys;
   const oldKeyIds = oldKeys.map(({ id }) => id).join(", ") || "(none)";
+  setTargetFleet(`the owner of ${url}`); // The store need not belong to the selected fleet.
   if (!(await confirmOrReportDryRun(options, [`delete the keys ${oldKeyIds} from ${keyFile} and from ${url}`]))) return;
 
   const noAgents = { regions: {}, global: [] };

@@ -10,6 +10,7 @@ import { mapLimited } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { countDownOnTerminal } from "../operations/destructive.js";
+import { targetFleetLine } from "../operations/target-fleet.js";
 import { counted, note, type OutputFormat, print } from "../output.js";
 import type { DrainTarget } from "./drain-app-effect.js";
 import { DrainLookups } from "./drain-lookups.js";
@@ -87,6 +88,7 @@ export function printEffect({ output }: EffectFlags, drained: DrainTarget, effec
  */
 export async function warnOfLosses({ force }: EffectFlags, drained: DrainTarget, effect: Effect): Promise<void> {
   const losses = lossesOf(drained, effect);
+  if (losses.length > 0) note(targetFleetLine());
   for (const loss of losses) note(`${pc.yellow("warning")} ${loss}`);
   if (losses.length > 0 && force !== true) await countDownOnTerminal("--force");
 }

@@ -7,7 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Fleet, type FleetAgent, rememberClusterOfUrl, mapLimited } from "@patina/operator";
-import { contextUrl } from "../contexts/contexts.js";
+import { selectedContext } from "../contexts/contexts.js";
 import { rememberedFleet } from "../contexts/remembered-fleets.js";
 
 const TIMEOUT_MS = 3000;
@@ -63,7 +63,7 @@ async function apisKnownToRouters(routers: readonly FleetAgent[], region: string
  */
 function apisFromContext(region: string): string[] {
   try {
-    const url = (process.env["PATINA_ADDR"] ?? contextUrl(false))?.replace(/\/$/, "");
+    const url = (process.env["PATINA_ADDR"] ?? selectedContext(false)?.url)?.replace(/\/$/, "");
     if (url === undefined) return [];
     const agents = rememberedFleet(url)?.regions[region] ?? [{ api: url }];
     return agents.flatMap(({ api }) => (api.startsWith("https:") ? api : []));

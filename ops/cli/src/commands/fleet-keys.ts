@@ -4,6 +4,7 @@
  * cluster's CA and gossip key in three rounds, one per run, so that all hosts trust the new keys before any host uses
  * them.
  */
+import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import {
@@ -18,6 +19,7 @@ import {
 import type { Command } from "commander";
 import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
 import { CommandAuditEvent } from "../operations/operation.js";
+import { setTargetFleet } from "../operations/target-fleet.js";
 import { note } from "../output.js";
 import { withJoinBundleOptions } from "./dir-option.js";
 import { type BundleFlags, distributeBundles } from "./fleet-delivery.js";
@@ -86,6 +88,7 @@ async function rotate(
           : "Run `patina join FILE` on these hosts with their latest join bundles, and wait ten seconds. `patina fleet renew` writes the bundles again. Enrolled hosts fetch their keys from a signer, which takes up to a minute in a small region. If no signer is left, see ops/guide/operate/keys.md#without-a-signer.",
     });
   }
+  setTargetFleet(resolve(dir));
   const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;
   if (!(await confirmOrReportDryRun(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
   const agents = fleet.agents();

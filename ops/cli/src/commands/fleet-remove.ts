@@ -3,10 +3,12 @@
  * `--keep-valid` is given, tries to revoke its certificate. The command neither evicts the host from its cluster nor
  * deletes its rows, so it ends by suggesting `patina workers remove`.
  */
+import { resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { apiOf, FleetDir, type FleetHost, signersAuthorityIn, withNeighboursMarked } from "@patina/provisioning";
 import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/destructive.js";
+import { setTargetFleet } from "../operations/target-fleet.js";
 import { note } from "../output.js";
 import { discoverEnrolledAgents } from "./enrolled-agents.js";
 import { warnOfRevokedNeighbour } from "./revoked-neighbour.js";
@@ -20,6 +22,7 @@ export async function removeHost(
   const dir = new FleetDir(flags.dir);
   const host = dir.read().machines.find((each) => each.cluster === cluster && each.name === name);
   if (host === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
+  setTargetFleet(resolve(flags.dir));
   const revoking = flags.keepValid === true ? [] : [`revoke its certificate permanently`];
   if (!(await confirmOrReportDryRun(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking])))
     return;

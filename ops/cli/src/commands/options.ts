@@ -4,13 +4,21 @@
  * Read-only commands finally fall back to the local sockets of this host's agents.
  */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { type Fleet, GLOBAL_CLUSTER, hasLocalFleet, rememberEntryAgent, useCaller } from "@patina/operator";
+import { join, resolve } from "node:path";
+import {
+  DEFAULT_DIR,
+  type Fleet,
+  GLOBAL_CLUSTER,
+  hasLocalFleet,
+  rememberEntryAgent,
+  useCaller,
+} from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { contextUrl } from "../contexts/contexts.js";
+import { selectedContext } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
 import { fleetInFiles, findStoreBesideCerts, withStoreKeyAndFallback } from "../contexts/fleet-files.js";
 import { bindTokenForListedFleet } from "../contexts/token-cluster.js";
+import { setTargetFleet } from "../operations/target-fleet.js";
 import { note, type OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -91,11 +99,14 @@ async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string
  */
 export async function loadSpecifiedFleet(options: FleetOptions): Promise<Fleet | undefined> {
   const { fleet, addr } = options;
-  const agentUrl = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
+  const context = fleet === undefined && addr === undefined ? selectedContext(hasLocalFleet()) : undefined;
+  const agentUrl = fleet === undefined ? (addr ?? context?.url) : undefined;
   if (fleet === undefined && agentUrl === undefined && !hasLocalFleet()) return undefined;
   const selected = options.global === true || options.worksAtRouters === true ? GLOBAL_CLUSTER : options.region;
   if (agentUrl === undefined) bindTokenForListedFleet(selected);
   const found = agentUrl === undefined ? await fleetInFiles(fleet) : await discoverFleet(agentUrl, selected);
+  const location = agentUrl ?? resolve(fleet ?? DEFAULT_DIR);
+  setTargetFleet(context === undefined ? location : `${context.name} (${location})`);
   useCaller(found, process.env, agentUrl);
   rememberEntryAgent(found); // If the command uses a tunnel, later errors can say why other agents are out of reach.
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];

@@ -8,6 +8,7 @@
  * `retire` works out which run is due. It skips the first if there is no fleet directory, or if the routers already
  * distrust the region. The hidden `region forget` is the old name of the first run.
  */
+import { resolve } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -18,6 +19,7 @@ import { pc } from "../colours.js";
 import { openMatchingFleetDir } from "../contexts/fleet-dir.js";
 import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
 import { CommandAuditEvent } from "../operations/operation.js";
+import { setTargetFleet } from "../operations/target-fleet.js";
 import { counted, note, print, seconds } from "../output.js";
 import { withJoinBundleOptions } from "./dir-option.js";
 import type { BundleFlags } from "./fleet-delivery.js";
@@ -48,6 +50,7 @@ export function addRegionForget(parent: Command, name: string): void {
       passRegionTo(async (region, flags: ForgetFlags) => {
         const { FleetDir: Directory } = await import("@patina/provisioning");
         const dir = new Directory(flags.dir);
+        setTargetFleet(resolve(flags.dir));
         await distrustRegion(dir, region, await runningAgentNames(dir, region), flags);
       }),
     );

@@ -13,7 +13,7 @@ import { countsText, NO_ROWS, rowsText } from "./restore-text.js";
 export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const restart = restartLines(plan, fleet);
-  const schemas = (plan.schemaFiles ?? []).map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`);
+  const schemas = schemaLines(plan);
   if (checkpoint === null)
     return ["discard the index, and build it from the regions", ...userTableLines(plan), ...restart, ...schemas];
   const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...restart];
@@ -57,6 +57,22 @@ function userTableLines({ ownTables }: RestorePlan): string[] {
   if (lost.length > 0) lines.push(`LOSE your tables ${lost.join(", ")}: no copy of them is left`);
   if (damage !== undefined) lines.push(`give up any of your rows that only a damaged checkpoint has: ${damage}`);
   return lines;
+}
+
+function schemaLines({ schemaChange, schemaFiles = [] }: RestorePlan): string[] {
+  const { removes = [], redefines = [], adds = [] } = schemaChange ?? {};
+  return [
+    ...removes.map((name) => `REMOVE ${kindOf(name)} ${name}`),
+    ...redefines.map((name) => `redefine ${name}`),
+    ...adds.map((what) => `add ${what}`),
+    ...schemaFiles.map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`),
+  ];
+}
+
+/** `name` has the form `notes`, `machines.zone` or `machines.@app`. */
+function kindOf(name: string): string {
+  if (name.includes(".@")) return "annotation";
+  return name.includes(".") ? "column" : "table";
 }
 
 function revertedText(changed: RestorePlan["changed"], isCopy: boolean): string {

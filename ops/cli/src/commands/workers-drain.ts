@@ -13,6 +13,7 @@ import { findFleetAgent, isUnreachable, rememberClusterOfUrl, useCaller } from "
 import { monotonicMs } from "@patina/system";
 import { localAgent } from "../contexts/local-agent.js";
 import { isOnTerminal } from "../operations/destructive.js";
+import { setTargetFleet } from "../operations/target-fleet.js";
 import { print } from "../output.js";
 import { type EffectFlags, predictDrainEffect, printEffect, warnOfLosses } from "./drain-effect.js";
 import { drainAndWaitIfAsked, type WaitFlags } from "./draining.js";
@@ -68,6 +69,7 @@ async function drainSelf(options: DrainFlags): Promise<void> {
     } = await localClient.call(API.getWorker, { path: { name }, query: { apps: true } });
     const effect = await predictDrainEffect(async () => localClient, apps, { region, worker });
     if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
+    setTargetFleet("the one that this host belongs to");
     await warnOfLosses(options, { region, worker }, effect);
   }
   const state = await drainAndWaitIfAsked(localClient, async (how) => localClient.call(API.drainHost, how), options);

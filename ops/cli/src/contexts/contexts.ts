@@ -46,15 +46,15 @@ export function writeContexts(contexts: Contexts): void {
 }
 
 /**
- * Returns the URL of the context that PATINA_CONTEXT names. Without that variable, uses the current context, unless
+ * Returns the context that PATINA_CONTEXT names. Without that variable, uses the current context, unless
  * `ignoresCurrent` is set. Throws `fleet-unknown` if the context does not exist.
  */
-export function contextUrl(ignoresCurrent: boolean): string | undefined {
+export function selectedContext(ignoresCurrent: boolean): { name: string; url: string } | undefined {
   const { current, contexts } = readContexts();
   const name = process.env["PATINA_CONTEXT"] ?? (ignoresCurrent ? undefined : current);
   if (name === undefined) return undefined;
   const url = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
-  if (url !== undefined) return url;
+  if (url !== undefined) return { name, url };
   throw new AppError("fleet-unknown", `there is no context ${name}`, {
     hint: `The contexts are: ${Object.keys(contexts).join(", ") || "(none)"}. \`patina context NAME URL\` adds one.`,
   });

@@ -11,6 +11,7 @@ import { pc, withColours } from "../colours.js";
 import { note, type OutputFormat, printJson } from "../output.js";
 import { setInterruptMessage } from "./interruption.js";
 import { type OperationFlags, withAuditLogging } from "./operation.js";
+import { targetFleetLine } from "./target-fleet.js";
 
 const COUNTDOWN_SECONDS = 10;
 
@@ -64,7 +65,7 @@ export async function confirmUnlessDryRun(
   { dryRun, yes }: DestructiveFlags,
   plan: readonly string[],
 ): Promise<boolean> {
-  note([pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
+  note([targetFleetLine(), pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
   if (dryRun === true) return false;
   if (yes !== true) await countDownOnTerminal("--yes");
   setInterruptMessage(UNDER_WAY);

@@ -205,6 +205,8 @@ test.each(CASES)("$command", async ({ command, given, plan, event: [cluster, act
 
   const dry = await fleet.patina(...args, "--dry-run");
   expect(dry, dry.stderr).toMatchObject({ status: 0, stderr: expect.stringMatching(/Plan:\n {2}/) as unknown });
+  const target = /^Fleet: (.+)\nPlan:/m.exec(dry.stderr)?.[1] ?? "";
+  expect(target === fleet.host("global-1").api || target.includes(fleet.dir), target).toBe(true);
   expect(dry.stderr.split("Plan:")[1]).toMatch(plan);
   expect(await everything(cluster)).toEqual(before);
 

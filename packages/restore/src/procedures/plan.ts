@@ -11,7 +11,7 @@ import { describeImage, parseSchema, quoteName } from "@patina/database";
 import type { InitialDatabase } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
-import { schemaNotes } from "./schema-files.js";
+import { compareSchemas } from "./schema-files.js";
 import { countTokens } from "./tokens.js";
 
 const COUNTED_WITHIN_MS = 120_000;
@@ -28,7 +28,7 @@ export async function planOf(
   generation: number,
 ): Promise<RestorePlan> {
   const { digest, tables, schema } = describeImage(database);
-  const schemaFiles = await schemaNotes(database, schema.sql, running);
+  const schemaEffects = await compareSchemas(database, schema.sql, running);
   // A branch is a chain of checkpoints that ends in its tip. A network partition can leave several, which are merged.
   // If the global index is rebuilt from the regions instead of a backup, there is no branch, and `checkpoint` is null.
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
@@ -55,7 +55,7 @@ export async function planOf(
     // Agents compare their rows with `parent`, the checkpoint in the fleet's own store that the restore builds on.
     changed: parent === undefined ? {} : await changedRows(running, parent.id, rows),
     running: running.map(({ api }) => api),
-    ...(schemaFiles.length === 0 ? {} : { schemaFiles }),
+    ...schemaEffects,
     ...(ownTables === undefined ? {} : { ownTables }),
   };
 }

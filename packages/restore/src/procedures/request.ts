@@ -44,6 +44,7 @@ export interface RestoreCluster {
 }
 
 const counts = z.record(z.string(), z.number());
+const names = z.array(z.string());
 
 /** What a rebuild of the index does with the users' own global tables. */
 const ownTablesSchema = z.object({
@@ -107,6 +108,8 @@ export const planSchema = z.object({
   mayBeRunning: z.object({ checkpoint: z.string(), ageSeconds: z.number() }).optional(),
   /** How the running agents' schema files differ from the restored schema. Absent if they all match. */
   schemaFiles: z.array(schemaNoteSchema).optional(),
+  /** What the restore does to the running agents' schema, in the terms of `schema apply`. Absent if nothing changes. */
+  schemaChange: z.object({ removes: names, redefines: names, adds: names }).optional(),
   /** Set only when the global index is rebuilt. */
   ownTables: ownTablesSchema.optional(),
 });

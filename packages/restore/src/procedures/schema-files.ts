@@ -1,5 +1,5 @@
 /**
- * Compares each running agent's schema files with the schema in the checkpoint that is about to be restored. An old
+ * Compares each running agent's schema and schema files with the checkpoint that is about to be restored. An old
  * checkpoint may predate a schema change, for example. The resulting notes appear in the restore's plan, so that the
  * operator knows beforehand which schema the agents will use, and whether `patina status` will complain.
  */
@@ -15,7 +15,7 @@ import {
   whyRowsViolateSchema,
 } from "@patina/database";
 import { mapLimited } from "@patina/operator";
-import type { SchemaNote } from "./request.js";
+import type { RestorePlan, SchemaNote } from "./request.js";
 import { type RunningAgent, namesOf } from "./running-agents.js";
 
 type Verdict = Omit<SchemaNote, "agents">;
@@ -34,30 +34,59 @@ interface Restored {
   readonly isApplied: boolean;
 }
 
+/** What the restore means for one agent. */
+interface Effect {
+  readonly verdict: Verdict | undefined;
+  /** How the agent's next schema differs from its current one. Absent if the agent cannot be asked. */
+  readonly change?: ReturnType<typeof compareFiles>;
+}
+
 /**
- * Returns one note for each distinct difference, with the agents that it affects. `database` is the path of the
- * restored database, and `sql` is its schema. An agent that cannot be asked gets a warning.
+ * Returns the plan's fields about schemas. `database` is the path of the restored database, and `sql` is its schema. An
+ * agent that cannot be asked gets a warning.
  */
-export async function schemaNotes(
+export async function compareSchemas(
   database: string,
   sql: string,
   running: readonly RunningAgent[],
-): Promise<SchemaNote[]> {
+): Promise<Pick<RestorePlan, "schemaFiles" | "schemaChange">> {
   const restored = { database, schema: parseSchema(sql), isApplied: hasAppliedSchema(database) };
-  const verdictCache = new Map<string, Verdict | undefined>();
-  const judge = (answer: Answer<typeof API.getSchema>): Verdict | undefined => {
-    // Agents with the same files share one comparison.
-    const key = JSON.stringify(answer.files ?? null);
-    if (!verdictCache.has(key)) verdictCache.set(key, verdictOf(answer, restored));
-    return verdictCache.get(key);
+  const cache = new Map<string, Effect>();
+  const judge = (answer: Answer<typeof API.getSchema>): Effect => {
+    // Agents with the same schema and files share one comparison.
+    const key = JSON.stringify([answer.sql, answer.files]);
+    const effect = cache.get(key) ?? effectOn(answer, restored);
+    cache.set(key, effect);
+    return effect;
   };
-  const verdicts = await mapLimited(running, async ({ api }) =>
+  const effects = await mapLimited(running, async ({ api }) =>
     new PatinaClient(api)
       .call(API.getSchema)
       .then(judge)
-      .catch((thrown: unknown) => warning(`cannot compare the schema files: ${asAppError(thrown).message}`)),
+      .catch((thrown: unknown): Effect => ({
+        verdict: warning(`cannot compare the schema files: ${asAppError(thrown).message}`),
+      })),
   );
-  return groupByVerdict(running, verdicts);
+  const schemaFiles = groupByVerdict(
+    running,
+    effects.map(({ verdict }) => verdict),
+  );
+  const atAnyAgent = (kind: "lacks" | "conflicts" | "adds"): string[] => [
+    ...new Set(effects.flatMap(({ change }) => change?.[kind] ?? [])),
+  ];
+  const schemaChange = { removes: atAnyAgent("lacks"), redefines: atAnyAgent("conflicts"), adds: atAnyAgent("adds") };
+  return {
+    ...(schemaFiles.length > 0 && { schemaFiles }),
+    ...(Object.values(schemaChange).flat().length > 0 && { schemaChange }),
+  };
+}
+
+function effectOn(answer: Answer<typeof API.getSchema>, restored: Restored): Effect {
+  const verdict = verdictOf(answer, restored);
+  // A mere note means that the agent's files replace the restored schema, so their tables and columns do not disappear.
+  const adoptedSql = verdict?.severity === "note" ? answer.files?.sql : undefined;
+  const next = adoptedSql === undefined ? restored.schema : parseSchema(adoptedSql);
+  return { verdict, change: compareFiles(parseSchema(answer.sql), next) };
 }
 
 /** Combines the agents that have equal verdicts into one note. `verdicts[i]` belongs to `running[i]`. */

@@ -10,7 +10,7 @@
  *   with-backup/, proof/   tests of both packages together
  */
 export { findRunningAgents } from "./procedures/running-agents.js";
-export { prepareTempDirPrefix } from "./procedures/checkpoint-store.js";
+export { prepareTempDirPrefix, removeOwnTempDirs } from "./procedures/checkpoint-store.js";
 export { locateFleetStore, openFleetStore, namedStore } from "./procedures/fleet-store.js";
 export { type KeyOwner, assertRightStoreToRotate, storesOf } from "./procedures/rotation-guard.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";

@@ -3,9 +3,10 @@
  * operator can then inspect a region's earlier state with any SQLite client. The command reads only the object store,
  * so it works without a running agent.
  */
-import { exportCheckpoint } from "@patina/restore";
+import { exportCheckpoint, removeOwnTempDirs } from "@patina/restore";
 import { type Command, Option } from "commander";
 import { withSavedSecrets } from "../contexts/directory-store.js";
+import { removeOnInterrupt } from "../operations/interruption.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
 import { checkpointArgument } from "./typed-times.js";
@@ -48,6 +49,7 @@ async function exportTo(
   file: string,
   { region, at, keyFile, replace, output }: ExportFlags,
 ): Promise<void> {
+  removeOnInterrupt(removeOwnTempDirs);
   const exported = await exportCheckpoint({
     url,
     ...(await withSavedSecrets(url, { keyFile })),

@@ -18,8 +18,9 @@ import {
   type VerifyReport,
 } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
-import { openFleetStore, prepareTempDirPrefix } from "@patina/restore";
+import { openFleetStore, prepareTempDirPrefix, removeOwnTempDirs } from "@patina/restore";
 import { pc } from "../colours.js";
+import { removeOnInterrupt } from "../operations/interruption.js";
 import { type OutputFormat, print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf, expectedInStore, fetchCheckpointNotes } from "./checkpoint-clusters.js";
 import { findCheckpoint } from "./checkpoint-find.js";
@@ -68,6 +69,7 @@ async function lostCheckpoints(fleet: Fleet, cluster: string, objects: ObjectSto
 }
 
 async function testRestore(objects: ObjectStore, cluster: string, id: string): Promise<VerifyReport> {
+  removeOnInterrupt(removeOwnTempDirs);
   return verifyByRestore(objects, cluster, id, async (chain) =>
     withTemporaryRestore({ objects, chain, prefix: prepareTempDirPrefix(), isTest: true }, () => undefined),
   );

@@ -8,10 +8,11 @@ import { AppError } from "@patina/base";
 import { partsOfId } from "@patina/checkpoint";
 import { shellWord } from "@patina/health";
 import type { Action } from "@patina/backup";
-import { undoRegion } from "@patina/restore";
+import { removeOwnTempDirs, undoRegion } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { withDestructiveOptions, type DestructiveFlags, dryRunUnlessYes } from "../operations/destructive.js";
+import { removeOnInterrupt } from "../operations/interruption.js";
 import { CommandAuditEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, loadFleet, withCommon } from "./options.js";
@@ -104,6 +105,7 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     notesDir: join(configDir(), "undos"), // Where this workstation records unfinished undos.
     ...rewriteOptions(dryRunUnlessYes(flags), auditEvent),
   };
+  removeOnInterrupt(removeOwnTempDirs);
   const result = await auditEvent.runAndRecordOutcome(async () => undoRegion(request), eventOutcomeOfRewrite);
   reportResult(region, flags, result);
 }

@@ -5,12 +5,12 @@
  */
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { callerName, type Fleet, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/operator";
-import type { RestoreCluster, RestoredCluster } from "@patina/restore";
+import { removeOwnTempDirs, type RestoreCluster, type RestoredCluster } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { pc } from "../colours.js";
 import { storeOwnershipEvidence } from "../contexts/claimant.js";
 import { confirmUnlessDryRun, type DestructiveFlags } from "../operations/destructive.js";
-import { setInterruptMessage } from "../operations/interruption.js";
+import { removeOnInterrupt, setInterruptMessage } from "../operations/interruption.js";
 import { userAtHost } from "../operations/operation.js";
 import { note, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
@@ -41,6 +41,7 @@ export async function runRestore(
 ): Promise<RestoreOutcome> {
   const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
+  removeOnInterrupt(removeOwnTempDirs);
   const found = await loadFleet(options);
   // With `--store`, use only that store, and none of the fallback stores (`successors`).
   const fleet =

@@ -3,6 +3,7 @@
  * down cleanly. With `setInterruptMessage`, it tells the operator what state it leaves behind before exiting. A second
  * Ctrl-C exits immediately.
  */
+import { messageOf } from "@patina/base";
 import { note } from "../output.js";
 
 /**
@@ -14,6 +15,8 @@ const LAST_STEP_WITHIN_MS = 2000;
 
 /** The latest arguments of `setInterruptMessage`. It is undefined until the first call installs the handler. */
 let pending: { readonly text: string; readonly lastStep: (() => Promise<void>) | undefined } | undefined;
+
+let removeTempFiles: (() => void) | undefined;
 
 /** Calls `handle` on the first Ctrl-C. Returns a function that removes the handler. */
 export function onCtrlC(handle: () => void): () => void {
@@ -40,9 +43,20 @@ export function setInterruptMessage(text: string, lastStep?: () => Promise<void>
   pending = { text, lastStep };
 }
 
+/** Arranges for Ctrl-C to call `remove` just before the process exits, because a signal skips all `finally` blocks. */
+export function removeOnInterrupt(remove: () => void): void {
+  removeTempFiles = remove;
+  if (pending === undefined) setInterruptMessage("");
+}
+
 function interrupt(stopListening: () => void): void {
   note(`\nInterrupted. ${pending?.text ?? ""}`);
   const exit = (): void => {
+    try {
+      removeTempFiles?.();
+    } catch (thrown) {
+      note(`Cannot delete the temporary files: ${messageOf(thrown)}`);
+    }
     stopListening();
     process.kill(process.pid, "SIGINT");
   };

@@ -4,12 +4,16 @@
  */
 import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
-import { dirname } from "node:path";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
 import { exists } from "./durable-file.js";
 
 /** The space that is left free for the database and its log, which keep growing during the copy. */
 const RESERVE_BYTES = 64 << 20;
+
+/** A command restores into a directory in `TMPDIR` whose name starts with this. Agents use their data disk instead. */
+export const COMMAND_DIR_PREFIX = "patina-restore-";
 
 /**
  * Throws `disk-full` unless the file system of `directory`, which need not exist yet, has room for `bytes` and a
@@ -24,7 +28,9 @@ export async function assertDiskSpace(directory: string, bytes: number): Promise
     "disk-full",
     `a copy needs ${neededMib} MiB on the disk of ${directory}, and ${freeMib} MiB are free`,
     {
-      hint: "Free space there, or take and verify checkpoints on a member with more space.",
+      hint: directory.startsWith(join(tmpdir(), COMMAND_DIR_PREFIX))
+        ? "Free space there, or set TMPDIR to a directory on a larger disk."
+        : "Free space there, or take and verify checkpoints on a member with more space.",
     },
   );
 }

@@ -6,7 +6,14 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { withRestoredState } from "@patina/backup";
 import { AppError } from "@patina/base";
-import { type Chain, type Damaged, DATABASE_FILE, type ObjectStore } from "@patina/checkpoint";
+import {
+  type Chain,
+  type Damaged,
+  DATABASE_FILE,
+  listAllCheckpoints,
+  listCheckpoints,
+  type ObjectStore,
+} from "@patina/checkpoint";
 import { restampImage } from "@patina/database";
 import { newNodeId } from "@patina/system";
 import { readOnly, prepareTempDirPrefix } from "./checkpoint-store.js";
@@ -42,6 +49,7 @@ export async function withCheckpointData<T>(
   running: readonly RunningAgent[],
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
+  if (otherFleet !== undefined) await assertSourceHas(otherFleet, cluster);
   const tempDirPrefix = prepareTempDirPrefix();
   const objects = otherFleet === undefined ? fleetStore : readOnly(otherFleet, cluster);
   // If this callback returns, an older checkpoint replaces the damaged one. A rollback forbids that, so it throws.
@@ -57,6 +65,18 @@ export async function withCheckpointData<T>(
   return withRestoredState({ ...request, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) => {
     const isRestamped = await lowerFutureTimestamps(request, state, await presentMs(fleetStore));
     return use({ ...state, isRestamped });
+  });
+}
+
+/** Throws `checkpoint-unknown`, with the clusters that the source does have. */
+async function assertSourceHas(source: ObjectStore, cluster: string): Promise<void> {
+  if ((await listCheckpoints(source, cluster, undefined, 1)).length > 0) return;
+  const clusters = [...(await listAllCheckpoints(source)).keys()];
+  if (clusters.includes(cluster)) return;
+  const others = clusters.length === 0 ? "or of any other cluster" : `only of ${clusters.join(", ")}`;
+  throw new AppError("checkpoint-unknown", `${source.url} has no checkpoint of ${cluster}, ${others}`, {
+    hint: "Check the URL in --source. A region can be copied only into a region with the same name.",
+    details: { checkpoints: [], clusters },
   });
 }
 

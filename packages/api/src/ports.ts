@@ -241,6 +241,8 @@ export interface CheckpointsPort {
   notes(): readonly { readonly level: string; readonly manifest: string; readonly atMs: number }[];
   /** For how long changes have waited for a checkpoint. */
   waitingMs(): number;
+  /** The age of the newest checkpoint, or null if there is none. After a restore, it is newer than all notes. */
+  ageMs(): number | null;
   /** Counts, for each table, this agent's rows that are missing or different in the checkpoint. */
   countRowsChangedSince(id: string): Promise<Readonly<Record<string, number>>>;
 }

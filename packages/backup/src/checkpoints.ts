@@ -29,7 +29,7 @@ export interface CheckpointParts {
   readonly drill: (id: string) => Promise<Proof>;
   /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
-  readonly status: { measure(): { readonly behindSeconds: number } };
+  readonly status: { measure(): { readonly behindSeconds: number; readonly ageSeconds: number } };
   readonly onFailed: (work: "take" | "drill", error: unknown) => void;
 }
 
@@ -80,6 +80,11 @@ export class Checkpoints implements CheckpointsPort {
   /** How long the oldest change has been waiting for a checkpoint. */
   waitingMs(): number {
     return Math.ceil(this.#configured().status.measure().behindSeconds * 1000);
+  }
+
+  ageMs(): number | null {
+    const { ageSeconds } = this.#configured().status.measure();
+    return Number.isFinite(ageSeconds) ? Math.round(ageSeconds * 1000) : null;
   }
 
   /** `id` names a checkpoint. Returns a count for each table. */

@@ -1,7 +1,8 @@
 /** Creates what all backup components of an agent share: the object store, its clock, and the backup's status. */
-import { guardWrites, readManifest } from "@patina/checkpoint";
+import { guardWrites } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { systemNow } from "@patina/system";
+import { readNewestStored } from "./backlog.js";
 import type { UpkeepOptions } from "./schedule/upkeep-options.js";
 import type { CheckpointServiceOptions } from "./service-options.js";
 import { CheckpointStatus } from "./status.js";
@@ -40,7 +41,7 @@ export function createContext(options: CheckpointServiceOptions, livePeers: () =
   const status = new CheckpointStatus({
     database,
     clock,
-    digestIn: async (id) => (await readManifest(objects, database.cluster.name, id)).digest,
+    readNewest: async (announced) => readNewestStored(objects, database.cluster, announced, clock.estimateMs()),
     onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
   });
   return { options: { ...options, objects }, membership, ownership, clock, status, onFleetRecordFailed };

@@ -23,14 +23,14 @@ class Cluster {
   readonly standing: CheckpointStatus;
 
   /** `stored`: the newest checkpoint's digest in the object store. */
-  constructor(stored: string | AppError) {
+  constructor(stored: string | AppError, takenAtMs = START) {
     this.take(START);
     this.standing = new CheckpointStatus({
       database: { checkpoints: { list: () => this.notes }, digest: () => this.digest },
       clock: this.clock,
-      digestIn: async () => {
+      readNewest: async () => {
         if (stored instanceof AppError) throw stored;
-        return stored;
+        return { digest: stored, takenAtMs };
       },
       onUnread: (error) => this.unread.push(error),
     });
@@ -64,6 +64,14 @@ test("a node whose data matches the newest checkpoint has no backlog", async () 
   await cluster.behind();
   cluster.nowMs += 7000;
   expect(await cluster.behind()).toBe(7);
+});
+
+test("after a restore, changes count from the start, and the age from the unannounced checkpoint", async () => {
+  const cluster = new Cluster("b", START + 20_000);
+  cluster.digest = "c";
+  cluster.nowMs += 2000;
+  expect(await cluster.behind()).toBe(2);
+  expect(cluster.standing.measure().ageSeconds).toBe(42);
 });
 
 test("an unreadable checkpoint is reported once, and leaves the backlog unknown", async () => {

@@ -44,7 +44,7 @@ export class CheckpointStatus {
   constructor(options: CheckpointStatusOptions) {
     this.#database = options.database;
     this.#clock = options.clock;
-    this.#backlog = new Backlog(options);
+    this.#backlog = new Backlog(options, options.clock.estimateMs());
     this.#baseFailures = new BaseFailures(options.database.checkpoints, options.clock);
   }
 
@@ -64,9 +64,9 @@ export class CheckpointStatus {
     // An announcement's `manifest` is the checkpoint's id, which contains the time at which it was taken.
     const verifiedAtMs = verified === undefined ? undefined : partsOfId(verified.manifest)?.takenAtMs;
     this.#backlog.update(newest, nowMs);
-    const { changedAtMs } = this.#backlog;
+    const { changedAtMs, storedAtMs } = this.#backlog;
     return {
-      ageSeconds: secondsSince(nowMs, newest?.atMs),
+      ageSeconds: secondsSince(nowMs, newest && Math.max(newest.atMs, storedAtMs)),
       behindSeconds: changedAtMs === undefined ? 0 : secondsSince(nowMs, changedAtMs),
       verifiedAgeSeconds: secondsSince(nowMs, verifiedAtMs),
       drillSeconds: this.#lastDrill === undefined ? undefined : this.#lastDrill.tookMs / 1000,

@@ -36,6 +36,7 @@ export { findSettings } from "./doctor/find-settings.js";
 export { withManifestCache } from "./manifest/manifest-cache.js";
 export type { GenerationRecord } from "./manifest/generation-record.js";
 export {
+  initialCheckpointOf,
   readLatestGenerationRecord,
   openGeneration,
   highestRecordedGeneration,

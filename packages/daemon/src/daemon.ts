@@ -263,6 +263,10 @@ export class Daemon {
     return this.#parts.agentStore && this.#parts.checkpoints.waitingMs();
   }
 
+  get checkpointAgeMs(): number | null {
+    return this.#parts.agentStore === undefined ? null : this.#parts.checkpoints.ageMs();
+  }
+
   /** Stops serving requests, leaves the cluster, and closes everything. If any step fails, it throws at the end. */
   async stop(): Promise<void> {
     await this.#closing.closeAll();

@@ -193,10 +193,10 @@ async function fetchBackupState(agents: readonly FleetAgent[]): Promise<Pick<Clu
       if (isDenied(answer)) refusal = answer.message;
       continue;
     }
-    // Each note records that a checkpoint was taken, except a `verified` note, which records a test restore.
+    // Agents up to 0.5.0 report no age. Each note records a checkpoint, except `verified`, which records a test restore.
     const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
     const ageMs = taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));
-    return { backup: { ageMs, waitingMs: answer.waitingMs } };
+    return { backup: { ageMs: answer.ageMs ?? ageMs, waitingMs: answer.waitingMs } };
   }
   return { refusal };
 }

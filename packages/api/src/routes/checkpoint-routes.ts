@@ -21,7 +21,11 @@ export function addCheckpointRoutes(
   });
   serve(app, API.drillCheckpoint, async (c) => checkpoints.drill(c.req.param("id")));
   // Notes are the members' own records of their checkpoints. `waitingMs` says how far the backup is behind.
-  serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes(), waitingMs: checkpoints.waitingMs() }));
+  serve(app, API.listCheckpointNotes, () => ({
+    notes: checkpoints.notes(),
+    waitingMs: checkpoints.waitingMs(),
+    ageMs: checkpoints.ageMs(),
+  }));
   serve(app, API.countBeyondCheckpoint, async (c) => ({
     rows: await checkpoints.countRowsChangedSince(c.req.param("id")),
   }));

@@ -158,6 +158,11 @@ export const recoveryRoutes = declare({
       z.object({
         notes: z.array(z.object({ level: z.string(), manifest: z.string(), atMs: z.number() })),
         waitingMs: waitingMs(),
+        ageMs: z
+          .int()
+          .nullable()
+          .optional()
+          .describe("The age of the newest checkpoint. Just after a restore, that checkpoint has no note."),
       }),
     ),
   },

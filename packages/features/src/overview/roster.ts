@@ -127,17 +127,11 @@ export class Roster {
   #checkpoints(): ClusterReport["checkpoints"] {
     const { config, database, checkpointWaitingMs: waitingMs } = this.#daemon;
     if (config.checkpoint === undefined) return null;
-    const notes = database.checkpoints.list();
-    // A note with the level `verified` records a test restore. All other notes record checkpoints.
-    const checkpointNotes = notes.filter(({ level }) => level !== "verified");
-    const testRestoreNotes = notes.filter(({ level }) => level === "verified");
-    const ageOfNewest = (candidates: readonly { readonly atMs: number }[]): number | null => {
-      const times = candidates.map(({ atMs }) => atMs);
-      return times.length === 0 ? null : Math.max(0, Math.round(this.#daemon.now().wallMs - Math.max(...times)));
-    };
+    const testRestore = database.checkpoints.list().find(({ level }) => level === "verified");
     return {
-      ageMs: ageOfNewest(checkpointNotes),
-      provedAgeMs: ageOfNewest(testRestoreNotes),
+      ageMs: this.#daemon.checkpointAgeMs,
+      provedAgeMs:
+        testRestore === undefined ? null : Math.max(0, Math.round(this.#daemon.now().wallMs - testRestore.atMs)),
       ...(waitingMs !== undefined && { waitingMs }),
     };
   }

@@ -38,6 +38,29 @@ test("each moment is right, or reported as missing", async () => {
   );
 });
 
+test("a batch of any size records the same as its rows one by one", () => {
+  const write = fc.tuple(fc.constantFrom("machines", "jobs"), fc.nat(150), fc.option(row, { nil: undefined }));
+  const size = { maxLength: 130, size: "max" } as const;
+  const batch = fc.oneof(fc.array(write, size), fc.uniqueArray(write, { ...size, selector: ([, id]) => id }));
+  fc.assert(
+    fc.property(fc.array(batch, { maxLength: 4 }), (batches) => {
+      const [together, singly] = [new HistoryJournal(":memory:", 5), new HistoryJournal(":memory:", 5)];
+      for (const rows of batches) {
+        const seen = rows.map(([table, id, it], atMs) => ({ table, key: Buffer.of(id), id: `${id}`, atMs, row: it }));
+        together.record(seen);
+        for (const one of seen) singly.record([one]);
+      }
+      const [got, wanted] = [together, singly].map((journal) => {
+        const content = [journal.changes("a", 0, { at: 1000, seq: 0 }, 2000), journal.currentMachines("a", 1000)];
+        journal.close();
+        return content;
+      });
+      expect(got).toEqual(wanted);
+    }),
+    { numRuns: 30 },
+  );
+});
+
 test("a saved level outlasts the agent, but not the host, since an earlier release may have left the file unsynced", () => {
   const dir = mkdtempSync(join(tmpdir(), "history-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));

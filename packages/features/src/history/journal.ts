@@ -10,6 +10,7 @@
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { bootId } from "@patina/system";
+import { BatchSql } from "./batch-sql.js";
 import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
 
 /**
@@ -27,6 +28,20 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS runs (began INTEGER, ended INTEGER);
   CREATE TABLE IF NOT EXISTS complete (since INTEGER);
   CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);`;
+
+const FIND_PRESENT = new BatchSql(
+  (position) => `${position}, ?, ?`,
+  (values) => `SELECT column1, app, at, value FROM (${values}) CROSS JOIN present ON tbl = column2 AND key = column3`,
+);
+// Without OR FAIL, SQLite would copy pages in order to undo half a statement. Any error discards the whole transaction.
+const ADD_PRESENT = new BatchSql(
+  () => "?, ?, ?, ?, ?, ?",
+  (values) => `INSERT OR FAIL INTO present ${values}`,
+);
+const ADD_CHANGES = new BatchSql(
+  () => "NULL, ?, ?, ?, ?, ?, ?",
+  (values) => `INSERT OR FAIL INTO changes ${values}`,
+);
 
 /** SQLite's cache size. It fits one second of a bulk load, which would otherwise reload a page for each row. */
 const CACHE_KIB = 16 << 10;
@@ -61,6 +76,12 @@ export interface Entry {
 
 export interface AppChange extends Pick<Entry, "at" | "from" | "to"> {
   readonly app: string;
+}
+
+interface Present {
+  readonly app: string;
+  readonly at: number;
+  readonly value: string;
 }
 
 export class HistoryJournal {
@@ -111,36 +132,62 @@ export class HistoryJournal {
     return this.#db.inTransaction;
   }
 
+  /** Compares each row with its last known state, and records any difference. */
   record(observations: readonly RowObservation[]): void {
-    const sinceMs = this.completeSinceMs;
-    for (const observation of observations) this.#recordOne(observation, sinceMs);
+    const batch = new Map<string, RowObservation>();
+    for (const observation of observations) {
+      // A row's second observation must be compared with its first.
+      if (batch.has(observation.id)) {
+        this.#recordDistinct([...batch.values()]);
+        batch.clear();
+      }
+      batch.set(observation.id, observation);
+    }
+    if (batch.size > 0) this.#recordDistinct([...batch.values()]);
   }
 
-  /** Compares a row with its last known state, and records any difference. `sinceMs` is when the history begins. */
-  #recordOne({ table, key, id, atMs, row }: RowObservation, sinceMs: number): void {
-    type Present = { app: string; at: number; value: string } | undefined;
-    const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
-    const value = row && JSON.stringify([row.state, row.worker, row.address]);
-    if (before?.app === row?.app && before?.value === value) return;
-    this.#ensureTransaction();
-    // Never let a row's time go backwards. If another agent takes over the row, that agent's write wins even if its
-    // clock is behind, so `atMs` can be earlier than the previous change.
-    const at = Math.max(atMs, before?.at ?? 0);
-    const insertChange = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
-    // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
-    const hasLeftApp = before !== undefined && before.app !== row?.app;
-    if (hasLeftApp) insertChange.run(at, before.app, table, id, before.value, null);
-    if (row === undefined) {
-      this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
-      return;
+  #recordDistinct(observations: readonly RowObservation[]): void {
+    const sinceMs = this.completeSinceMs;
+    const present = this.#findPresent(observations);
+    const added: unknown[][] = [];
+    const changes: unknown[][] = [];
+    for (const [index, { table, key, id, atMs, row }] of observations.entries()) {
+      const before = present.get(index);
+      const value = row && JSON.stringify([row.state, row.worker, row.address]);
+      if (before?.app === row?.app && before?.value === value) continue;
+      this.#ensureTransaction();
+      // Never let a row's time go backwards. If another agent takes over the row, that agent's write wins even if its
+      // clock is behind, so `atMs` can be earlier than the previous change.
+      const at = Math.max(atMs, before?.at ?? 0);
+      // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
+      const hasLeftApp = before !== undefined && before.app !== row?.app;
+      if (hasLeftApp) {
+        changes.push([at, before.app, table, id, before.value, null]);
+        this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
+      }
+      if (row === undefined) continue;
+      const staysInApp = before !== undefined && !hasLeftApp;
+      // A write from before the history began only sets the present state, and is not listed as a change.
+      if (at >= sinceMs) changes.push([at, row.app, table, id, staysInApp ? before.value : null, value]);
+      // An UPDATE does not have to touch the index by app.
+      if (staysInApp)
+        this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
+      else added.push([table, key, row.app, id, at, value]);
     }
-    const staysInApp = before !== undefined && !hasLeftApp;
-    // A write from before the history began only sets the present state, and is not listed as a change.
-    if (at >= sinceMs) insertChange.run(at, row.app, table, id, staysInApp ? before.value : null, value);
-    // Prefer UPDATE, which unlike REPLACE does not have to touch the index by app.
-    if (staysInApp)
-      this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
-    else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
+    for (const { sql, params } of [...ADD_PRESENT.batches(added), ...ADD_CHANGES.batches(changes)])
+      this.#sql(sql).run(...params);
+  }
+
+  /** Returns the last states of the known rows, by their index in `rows`. */
+  #findPresent(rows: readonly RowName[]): Map<number, Present> {
+    const present = new Map<number, Present>();
+    for (const { sql, params, offset } of FIND_PRESENT.batches(rows.map(({ table, key }) => [table, key]))) {
+      const found = this.#sql(sql)
+        .raw()
+        .all(...params) as [number, string, number, string][];
+      for (const [position, app, at, value] of found) present.set(offset + position, { app, at, value });
+    }
+    return present;
   }
 
   /** Commits, and extends the recording period. Pass a fingerprint only if all the replica's rows are recorded. */

@@ -3,17 +3,22 @@
  * database: each machine's app, state, worker, address and timestamp (`_patina_hlc`). Users define their own tables, so
  * the queries are generated from the current schema.
  */
-import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
+import { type ChangedRow, hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
 import { encodeKey, quoteName, rowsTable, type ReplicatedDatabase } from "@patina/database";
+import { BatchSql } from "./batch-sql.js";
 import type { RowObservation } from "./journal.js";
 
-/** The SQL for one table: its first page, the page after a key, and one row by key. */
+export type Row = Pick<ChangedRow, "table" | "key">;
+
+/** The SQL for one table: its first page, the page after a key, and rows by key. */
 interface Queries {
   readonly keyLength: number;
   readonly first: string;
   readonly after: string;
-  readonly one: string;
+  readonly byKey: BatchSql;
+  /** Saved fingerprints contain this text, so rewording it makes every upgraded agent scan its rows. */
+  readonly shape: string;
 }
 
 /** An instance is valid for one schema, and must be replaced when the schema changes. */
@@ -26,7 +31,7 @@ export class MachineRows {
   constructor(database: ReplicatedDatabase, addressColumn: string) {
     this.#database = database;
     this.#tables = new Map(database.apps.tables().map((table) => [table, queriesOf(database, table, addressColumn)]));
-    this.shape = [...this.#tables.values()].map(({ one }) => one).join(";");
+    this.shape = [...this.#tables.values()].map(({ shape }) => shape).join(";");
   }
 
   get tables(): string[] {
@@ -65,19 +70,31 @@ export class MachineRows {
     };
   }
 
-  /** Reads one row, which may be deleted. If the database no longer knows the deletion's time, `nowMs` is used. */
-  observe(table: string, key: readonly SqlValue[], nowMs: number): RowObservation {
-    const queries = this.#tables.get(table);
-    // After a schema change, the table may be gone or have a different key. Its old rows then count as deleted.
-    if (queries?.keyLength !== key.length) return goneAt(table, key, nowMs);
-    const [values] = this.#database.read(queries.one, key);
-    if (values !== undefined) return observationOf(table, key, values);
-    const stamp = this.#database.apps.rowTimestamp(table, key);
-    return goneAt(table, key, stamp === undefined ? nowMs : hlcToMs(stamp));
+  /** Reads rows that may be deleted, in order. If the database no longer knows a deletion's time, `nowMs` is used. */
+  observe(rows: readonly Row[], nowMs: number): RowObservation[] {
+    const found = new Map<Row | undefined, SqlValue[]>();
+    for (const [table, { byKey }] of this.#tables) {
+      const wanted = rows.filter((row) => row.table === table && this.#fitsSchema(row));
+      for (const { sql, params, offset } of byKey.batches(wanted.map(({ key }) => key)))
+        for (const values of this.#database.read(sql, params))
+          found.set(wanted[offset + Number(values[CELLS])], values);
+    }
+    return rows.map((row) => {
+      const { table, key } = row;
+      const values = found.get(row);
+      if (values !== undefined) return observationOf(table, key, values);
+      const stamp = this.#fitsSchema(row) ? this.#database.apps.rowTimestamp(table, key) : undefined;
+      return goneAt(table, key, stamp === undefined ? nowMs : hlcToMs(stamp));
+    });
+  }
+
+  /** After a schema change, the table may be gone or have a different key. Its old rows then count as deleted. */
+  #fitsSchema({ table, key }: Row): boolean {
+    return this.#tables.get(table)?.keyLength === key.length;
   }
 }
 
-/** The number of selected columns: timestamp, app, state, worker and address. In a page, the key's columns follow. */
+/** The number of leading columns: timestamp, app, state, worker and address. The key or a batch position follows. */
 const CELLS = 5;
 
 function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: string): Queries {
@@ -95,11 +112,17 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
   const placeholders = key.map(() => "?").join();
   const page = (where: string): string =>
     `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ?`;
+  // These names are reserved, so they cannot clash with the user's.
+  const wantedKey = key.map((_, index) => `_patina_key${index}`).join();
+  const byKeySql = (values: string): string => `WITH _patina_wanted (_patina_position, ${wantedKey}) AS (${values})
+    SELECT _patina_hlc, ${cells}, _patina_position
+    FROM _patina_wanted CROSS JOIN ${from} ON (${key.join()}) = (${wantedKey})`;
   return {
     keyLength: key.length,
     first: page(""),
     after: page(`WHERE (${key.join()}) > (${placeholders})`),
-    one: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE (${key.join()}) = (${placeholders})`,
+    byKey: new BatchSql((position) => `${position}, ${placeholders}`, byKeySql),
+    shape: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE (${key.join()}) = (${placeholders})`,
   };
 }
 

@@ -10,12 +10,10 @@ import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/database";
 import { type HistoryJournal, type RowName } from "./journal.js";
-import { MachineRows } from "./machine-rows.js";
-
-type Row = Pick<ChangedRow, "table" | "key">;
+import { MachineRows, type Row } from "./machine-rows.js";
 
 /** About a millisecond of work. */
-export const ROWS_PER_STEP = 50;
+export const ROWS_PER_STEP = 100;
 /** If more rows are queued, the queue is discarded, the history gets a gap, and all rows are scanned instead. */
 const QUEUED_MAX = 100_000;
 
@@ -79,9 +77,10 @@ export class RowCopier {
 
   /** Call this before every batch, because the database may adopt a new schema some time after receiving it. */
   reloadSchema(): { haveColumnsChanged: boolean } {
-    const columnsBefore = this.#replica.shape;
-    this.#replica = new MachineRows(this.#daemon.database, this.#addressColumn);
-    return { haveColumnsChanged: columnsBefore !== this.#replica.shape };
+    const current = new MachineRows(this.#daemon.database, this.#addressColumn);
+    const haveColumnsChanged = current.shape !== this.#replica.shape;
+    if (haveColumnsChanged) this.#replica = current;
+    return { haveColumnsChanged };
   }
 
   /** Starts a scan, unless the replica still has the fingerprint that the journal last saved. */
@@ -110,8 +109,7 @@ export class RowCopier {
   }
 
   #copy(journal: HistoryJournal, rows: readonly Row[]): void {
-    const atMs = this.#nowMs();
-    journal.record(rows.map(({ table, key }) => this.#replica.observe(table, key, atMs)));
+    journal.record(this.#replica.observe(rows, this.#nowMs()));
   }
 
   *#scanAllRows(journal: HistoryJournal): Generator<void, void, void> {

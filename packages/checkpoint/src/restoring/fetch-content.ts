@@ -9,7 +9,7 @@ import { forEachConcurrent } from "../for-each-concurrent.js";
 import { sha256Hex } from "../manifest/canonical-json.js";
 import { readChunk } from "../taking/chunk-object.js";
 import type { Unpack } from "../taking/chunk-codec.js";
-import { hashFile } from "../taking/chunking.js";
+import { GrowingFileHash } from "../taking/chunking.js";
 import { damaged, damageError } from "../manifest/damage.js";
 import { manifestKey } from "../manifest/keys.js";
 import { DEFAULT_LIMITS } from "../limits.js";
@@ -37,6 +37,7 @@ export async function fetchContent(
   const { cluster, content } = manifest;
   const total = content.bytes;
   const file = await open(toPath, constants.O_RDWR | constants.O_CREAT, 0o600);
+  const fileHash = new GrowingFileHash(file);
   try {
     let done = 0;
     const bytesOnDisk = (await file.stat()).size;
@@ -47,6 +48,7 @@ export async function fetchContent(
         // writes.
         await file.datasync();
       }
+      await fileHash.add(position, chunk.bytes);
       done += chunk.bytes;
       onProgress({ phase: "fetch", done, total });
     });
@@ -56,7 +58,7 @@ export async function fetchContent(
     await file.close();
   }
   onProgress({ phase: "check", done: total, total });
-  const actualSha256 = await hashFile(toPath);
+  const actualSha256 = fileHash.sha256();
   if (actualSha256 === content.sha256) return;
   throw damageError(
     damaged(manifestKey(cluster, manifest.id), `content of sha256 ${content.sha256}`, `sha256 ${actualSha256}`),

@@ -47,14 +47,22 @@ function smaller(plain: Uint8Array, packed: Uint8Array): PackedChunk {
 /** Decompresses brotli. Throws for other data, and for results larger than `bytesMax`. */
 export type Unpack = (packed: Uint8Array, bytesMax: number) => Promise<Uint8Array>;
 
-const unpackInPool: Unpack = async (packed, bytesMax) => decompress(packed, { maxOutputLength: bytesMax });
+const unpackInPool: Unpack = async (packed, bytesMax) => decompress(packed, intoOneBuffer(bytesMax));
 
 /** Decompresses in the calling thread, like `packInCallingThread`. */
 export const unpackInCallingThread: Unpack = async (packed, bytesMax) => {
-  return brotliDecompressSync(packed, { maxOutputLength: bytesMax });
+  return brotliDecompressSync(packed, intoOneBuffer(bytesMax));
 };
 
-/** The uncompressed bytes, or the problem with them. Never allocates more than the size in the manifest. */
+/**
+ * By default, Node makes a trip to its thread pool for every 16 KiB, and then copies the pieces together. The spare
+ * bytes keep it from allocating a second buffer when the first is exactly full.
+ */
+function intoOneBuffer(bytesMax: number): BrotliOptions {
+  return { maxOutputLength: bytesMax, chunkSize: bytesMax + constants.Z_MIN_CHUNK };
+}
+
+/** The uncompressed bytes, or the problem with them. The size in the manifest limits the memory used. */
 export async function decodeChunk(
   object: string,
   chunk: ChunkDescription,

@@ -51,17 +51,36 @@ async function* eachChunk(path: string, chunkBytes: number, fileHash: Hash, pack
   }
 }
 
-/** The SHA-256 of a file, read in slices. */
-export async function hashFile(path: string): Promise<string> {
-  const file = await open(path, "r");
-  try {
-    const hash = createHash("sha256");
-    const buffer = Buffer.allocUnsafeSlow(SLICE_BYTES);
-    for (let at = 0; ; at += SLICE_BYTES) {
-      if ((await fill(file, buffer, at, [hash])) < SLICE_BYTES) return hash.digest("hex");
+/** Computes a file's SHA-256 while its chunks are still being written, in any order. It reads each chunk back. */
+export class GrowingFileHash {
+  readonly #file: FileHandle;
+  readonly #hash = createHash("sha256");
+  readonly #buffer = Buffer.allocUnsafeSlow(SLICE_BYTES);
+  /** The length of each written chunk that is not hashed yet, by its position. */
+  readonly #waiting = new Map<number, number>();
+  #hashedBytes = 0;
+
+  constructor(file: FileHandle) {
+    this.#file = file;
+  }
+
+  /** Calls may overlap. The call that fills a gap also hashes the chunks that have waited behind it. */
+  async add(position: number, bytes: number): Promise<void> {
+    if (bytes > 0) this.#waiting.set(position, bytes);
+    for (;;) {
+      const start = this.#hashedBytes;
+      const length = this.#waiting.get(start);
+      if (length === undefined) return;
+      this.#waiting.delete(start);
+      for (let at = 0; at < length; at += SLICE_BYTES)
+        await fill(this.#file, this.#buffer.subarray(0, length - at), start + at, [this.#hash]);
+      this.#hashedBytes += length;
     }
-  } finally {
-    await file.close();
+  }
+
+  /** Call this once, after every call of `add` has finished. */
+  sha256(): string {
+    return this.#hash.digest("hex");
   }
 }
 

@@ -40,6 +40,15 @@ export function memoryMibOf(pid: number): number {
   );
 }
 
+/** The largest resident set that one process has had so far, or 0 if it has ended. */
+export function peakMibOf(pid: number): number {
+  return Number(/^VmHWM:\s+(\d+)/m.exec(read(pid, "status"))?.[1] ?? 0) / 1024;
+}
+
+export function childWithArgument(argument: string): number | undefined {
+  return withChildren(process.pid).find((pid) => read(pid, "cmdline").split("\0").includes(argument));
+}
+
 /** Of this process's children that have ended. */
 export function endedChildrenMs(): number {
   return statOf(process.pid)

@@ -1,20 +1,11 @@
 /** Measures how long a region of a million rows is gone: from an empty disk until a router's first right answer, with a real S3 server. */
-import { closeSync, fsyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { brotliDecompress } from "node:zlib";
-import { must, type Rng } from "@patina/base";
-import {
-  chunkKeyOf,
-  DEFAULT_LIMITS,
-  type Manifest,
-  type ObjectStore,
-  openObjectStore,
-  UPLOAD_MS_MAX,
-} from "@patina/checkpoint";
+import { fileURLToPath } from "node:url";
+import type { Rng } from "@patina/base";
+import { type Manifest, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { startCephServer } from "@patina/checkpoint/testing";
-import { Database } from "@patina/sqlite";
-import { Fleet, type Host, outputOf, until } from "@patina/testkit";
+import { Fleet, type Host, outputOf, runCommand, until } from "@patina/testkit";
+import { childWithArgument, cpuMsOf, peakMibOf } from "../meters/process-tree.js";
 import { type Figure, figure } from "../report.js";
 import { secondsOf } from "../rounds.js";
 import type { SuiteOptions } from "./suite.js";
@@ -24,6 +15,8 @@ const QUICK = { rows: 20_000, rounds: 1 };
 const MACHINES_PER_APP = 100;
 const ROWS_PER_LOAD = 10_000;
 const BACK_WITHIN_MS = 600_000;
+const SAMPLE_EVERY_MS = 100;
+const BARE_RESTORE = fileURLToPath(new URL("../peers/bare-restore.child.js", import.meta.url));
 
 export async function restoreSuite({ isQuick, dir, rng }: SuiteOptions): Promise<Figure[]> {
   const ceph = await startCephServer();
@@ -64,23 +57,31 @@ async function fill({ client, name: worker }: Host, rows: number, rng: Rng): Pro
 async function measure(fleet: Fleet, rounds: number, path: string): Promise<Figure[]> {
   const host = fleet.host("iad-1");
   const base = await host.client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: UPLOAD_MS_MAX });
-  const objects = openObjectStore(fleet.checkpoints);
-  const times = (name: string) => ({ name, unit: "s", values: [] as number[] });
-  const [plain, boot, command] = [
-    times("download, unpack and open"),
-    times("empty disk → right answer"),
-    times("restore --replace → right answer"),
-  ];
+  const series = (name: string, unit: string) => ({ name, unit, values: [] as number[] });
+  const plain = series("download, unpack and open", "s");
+  const boot = series("empty disk → right answer", "s");
+  const command = series("restore --replace → right answer", "s");
+  const plainPeak = series("peak memory of the download", "MiB");
+  const bootPeak = series("peak memory of the agent, empty disk", "MiB");
+  const replacedPeak = series("peak memory of the agent, --replace", "MiB");
+  const commandPeak = series("peak memory of the command, --replace", "MiB");
+  const bootCpu = series("CPU time of the agent, empty disk → right answer", "s");
   for (let round = 0; round < rounds; round++) {
     await host.loseDisk();
-    plain.values.push(await secondsOf(async () => downloadAndOpen(objects, base, path)));
+    const printed = await outputOf(runCommand(process.execPath, [BARE_RESTORE, fleet.checkpoints, base.id, path]));
+    const { seconds, mib } = JSON.parse(printed) as { seconds: number; mib: number };
+    plain.values.push(seconds);
+    plainPeak.values.push(mib);
     host.launch();
     boot.values.push(await secondsOf(async () => untilRight(fleet)));
+    bootPeak.values.push(peakMibOf(host.pid));
+    bootCpu.values.push(cpuMsOf(host.pid) / 1000);
     const restore = async (): Promise<void> => {
-      await outputOf(fleet.patina("region", "restore", "iad", "--from", base.id, "--replace"));
+      commandPeak.values.push(await replaceRegion(fleet, base.id));
       await untilRight(fleet);
     };
     command.values.push(await secondsOf(restore));
+    replacedPeak.values.push(peakMibOf(host.pid));
   }
   const stored = base.content.chunks.reduce((sum, chunk) => sum + chunk.stored, 0);
   return [
@@ -92,7 +93,26 @@ async function measure(fleet: Fleet, rounds: number, path: string): Promise<Figu
     figure({ name: "as stored", unit: "MB", values: [stored / 1e6] }),
     figure(plain),
     ...[boot, command].map((measured) => figure(measured, { versus: plain, better: "less" })),
+    figure(bootCpu),
+    figure(plainPeak),
+    ...[bootPeak, replacedPeak, commandPeak].map((peak) => figure(peak, { versus: plainPeak, better: "less" })),
   ];
+}
+
+/** Returns the command's peak memory in MiB. */
+async function replaceRegion(fleet: Fleet, checkpoint: string): Promise<number> {
+  let pid: number | undefined;
+  let peakMib = 0;
+  const sampling = setInterval(() => {
+    pid ??= childWithArgument("--replace");
+    if (pid !== undefined) peakMib = Math.max(peakMib, peakMibOf(pid));
+  }, SAMPLE_EVERY_MS);
+  try {
+    await outputOf(fleet.patina("region", "restore", "iad", "--from", checkpoint, "--replace"));
+    return peakMib;
+  } finally {
+    clearInterval(sampling);
+  }
 }
 
 async function untilRight(fleet: Fleet): Promise<void> {
@@ -105,30 +125,4 @@ async function untilRight(fleet: Fleet): Promise<void> {
     return regions?.[0]?.grade === "live" && endpoints?.length === MACHINES_PER_APP;
   };
   await until("the router has the region's own answer", isRight, BACK_WITHIN_MS);
-}
-
-/** The least that any restore does: it checks nothing, and starts no process. */
-async function downloadAndOpen(objects: ObjectStore, { content }: Manifest, path: string): Promise<void> {
-  const file = openSync(path, "w");
-  const queue = content.chunks.entries();
-  const drain = async (): Promise<void> => {
-    for (const [n, chunk] of queue) {
-      const stored = must(await objects.get(chunkKeyOf(objects, "iad", chunk)), "a chunk");
-      const bytes =
-        chunk.codec === "brotli"
-          ? await promisify(brotliDecompress)(stored, { chunkSize: DEFAULT_LIMITS.chunkBytes })
-          : stored;
-      writeSync(file, bytes, 0, bytes.length, n * DEFAULT_LIMITS.chunkBytes);
-    }
-  };
-  await Promise.all(Array.from({ length: DEFAULT_LIMITS.concurrency }, drain));
-  fsyncSync(file);
-  closeSync(file);
-  const db = new Database(path, { readonly: true });
-  must(
-    db.prepare("SELECT id FROM machines WHERE app = 'app-7'").all()[MACHINES_PER_APP - 1],
-    "all machines of the app",
-  );
-  db.close();
-  rmSync(path);
 }

@@ -281,7 +281,7 @@ export class HistoryJournal {
 
   /** Returns the next page of keys of the rows that the journal knows. */
   rowsAfter(after: RowName | undefined, limit: number): RowName[] {
-    const sql = `SELECT tbl AS "table", key FROM present WHERE (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT ?`;
+    const sql = `SELECT tbl AS "table", key FROM present WHERE (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT ? + 0`;
     return this.#sql(sql).all(after?.table ?? "", after?.key ?? "", limit) as RowName[];
   }
 

@@ -110,8 +110,9 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
   const key = database.apps.keyColumns(table).map(quoteName);
   const from = quoteName(rowsTable(table));
   const placeholders = key.map(() => "?").join();
+  // With a bare parameter as the limit, SQLite would recompile the statement on every run.
   const page = (where: string): string =>
-    `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ?`;
+    `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ? + 0`;
   // These names are reserved, so they cannot clash with the user's.
   const wantedKey = key.map((_, index) => `_patina_key${index}`).join();
   const byKeySql = (values: string): string => `WITH _patina_wanted (_patina_position, ${wantedKey}) AS (${values})

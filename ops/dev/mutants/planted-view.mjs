@@ -136,6 +136,13 @@ export const PLANTED_VIEW = [
     test: LINK,
   },
   {
+    name: "view: a load of slow apps overruns its time slice",
+    file: `${VIEW}/feed/outbox.ts`,
+    from: "clock.monotonicMs() >= endMs",
+    to: "false",
+    test: `${VIEW}/feed/feed.test.ts`,
+  },
+  {
     name: "view: an answer overtakes a change that was held back",
     file: `${VIEW}/feed/outbox.ts`,
     from: "    this.#context.topics.flush(app);\n",

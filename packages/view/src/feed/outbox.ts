@@ -13,7 +13,7 @@ import type { FeedOutput } from "./source.js";
 import { type SubscriptionContext, Subscriptions } from "./subscriptions.js";
 import type { TopicReader } from "./topics.js";
 import { Transfers } from "./transfers.js";
-import type { TurnKind, Turns, TurnTaker } from "./turns.js";
+import { SLICE_MS, type TurnKind, type Turns, type TurnTaker } from "./turns.js";
 import { UpdateQueue } from "./update-queue.js";
 
 /** The inherited field `topics` reports app changes to all outboxes. It delays (throttles) changes of costly apps. */
@@ -108,6 +108,8 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   #sendBulk(): void {
+    const { clock } = this.#context.options;
+    const endMs = clock.monotonicMs() + SLICE_MS;
     for (let pieces = 0; pieces < TURN_PIECES && this.#canSend(); pieces++) {
       if (!this.pacedOutput.hasRoomForPiece) break;
       this.#sender.sendPiece();
@@ -116,6 +118,8 @@ export class Outbox implements TopicReader, TurnTaker {
       const app = this.#queue.nextInitialState();
       if (app !== undefined) this.#sender.sendApp(app);
       else if (!this.#fullLoad.advance()) break;
+      // Reading a turn's apps can take many slices, which would starve the requests and the publisher of a new agent.
+      if (clock.monotonicMs() >= endMs) break;
     }
   }
 

@@ -13,7 +13,7 @@ export interface TurnTaker {
   takeTurn(kind: TurnKind): void;
 }
 
-const SLICE_MS = 5;
+export const SLICE_MS = 5;
 /** One in this many turns is reserved for bulk work, so that a stream of urgent work cannot starve it. */
 const LOADING_EVERY_TURNS = 8;
 

@@ -84,7 +84,8 @@ export async function appClasses(daemon: Daemon, appReader: AppReader): Promise<
 
 /** Lists every app that appears in a row, even if the view `app_placement` omits it. */
 export async function appNames(daemon: Daemon, appReader: AppReader): Promise<string[]> {
-  if (!appReader.hasMoreAppsThan(MAIN_THREAD_APPS_MAX)) return appReader.allNames();
+  const few = appReader.namesIfAtMost(MAIN_THREAD_APPS_MAX);
+  if (few !== undefined) return few;
   const names: string[] = [];
   for (const sql of appReader.nameQueries()) {
     for await (const rows of batchesOf(daemon, sql)) for (const [app] of rows) names.push(String(app));

@@ -54,6 +54,7 @@ test("the failing app keeps its class, and others are not affected", () => {
   put("a", "{");
   expect(detail.apps()).toEqual(both);
   expect([detail.app("a"), detail.app("b"), detail.app("c")]).toEqual([...both, undefined]);
+  expect([detail.namesIfAtMost(2), detail.namesIfAtMost(1)]).toEqual([["a", "b"], undefined]);
 });
 
 test("an app that was never readable is not listed, and a request for it gets the remedy", () => {

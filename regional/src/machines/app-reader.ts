@@ -97,7 +97,13 @@ export class AppReader {
 
   /** Lists every app that appears in a row, even if the view omits it. */
   allNames(): string[] {
-    return [...new Set(this.nameQueries().flatMap((sql) => this.#database.read(sql).map(([app]) => String(app))))];
+    return distinctNames(this.nameQueries().flatMap((sql) => this.#database.read(sql)));
+  }
+
+  /** Like `allNames`, but gives up if a table has more apps. Counting them in the view would cost much more. */
+  namesIfAtMost(count: number): string[] | undefined {
+    const byTable = this.nameQueries().map((sql) => this.#database.read(`${sql} LIMIT ${count + 1}`));
+    return byTable.some((rows) => rows.length > count) ? undefined : distinctNames(byTable.flat());
   }
 
   nameQueries(): string[] {
@@ -177,6 +183,10 @@ export class AppReader {
 
 export function placementOf([app, cls]: readonly SqlValue[]): AppPlacement {
   return { app: String(app), class: classFrom(cls) };
+}
+
+function distinctNames(rows: readonly SqlValue[][]): string[] {
+  return [...new Set(rows.map(([app]) => String(app)))];
 }
 
 function classFrom(value: SqlValue | undefined): PlacementClass {

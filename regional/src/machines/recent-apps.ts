@@ -16,6 +16,9 @@ export class RecentApps {
   readonly #database: ReplicatedDatabase;
   /** The least recently used app comes first. */
   readonly #apps = new Map<string, CachedApp>();
+  /** Each app's size when it was last stored, and their sum. Adding them up for each read would be quadratic. */
+  readonly #bytesByApp = new Map<string, number>();
+  #bytes = 0;
   #schema: string;
   #hasSchemaChanged = false;
 
@@ -34,20 +37,19 @@ export class RecentApps {
 
   /** Stores the app, or evicts it if it is too small to be worth caching. */
   storeAsMostRecent(app: string, cached: CachedApp, nowMs: number): void {
-    this.#apps.delete(app);
+    this.evict(app);
     if (!cached.isWorthCaching) return;
     this.#apps.set(app, cached);
+    this.#bytesByApp.set(app, cached.rows.bytes);
+    this.#bytes += cached.rows.bytes;
     // The total size is checked only when an app has been read in full, not when single rows were updated.
     if (cached.fullReadAtMs === nowMs) this.#evictDownToLimit();
   }
 
   #evictDownToLimit(): void {
-    let bytes = 0;
-    for (const { rows } of this.#apps.values()) bytes += rows.bytes;
-    for (const [app, { rows }] of this.#apps) {
-      if (bytes <= KEPT_BYTES_MAX) return;
+    for (const app of this.#apps.keys()) {
+      if (this.#bytes <= KEPT_BYTES_MAX) return;
       this.evict(app);
-      bytes -= rows.bytes;
     }
   }
 
@@ -56,6 +58,8 @@ export class RecentApps {
   }
 
   evict(app: string): void {
+    this.#bytes -= this.#bytesByApp.get(app) ?? 0;
+    this.#bytesByApp.delete(app);
     this.#apps.delete(app);
   }
 
@@ -63,7 +67,7 @@ export class RecentApps {
     if (this.#schema === this.#database.schemas.sql) return;
     this.#schema = this.#database.schemas.sql;
     this.#hasSchemaChanged = true;
-    this.#apps.clear();
+    for (const app of this.#apps.keys()) this.evict(app);
   }
 
   /** Returns whether the schema has changed since the last call, so that the caller can notify all subscribers. */

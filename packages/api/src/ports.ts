@@ -176,6 +176,8 @@ export interface Readiness {
   readonly findings?: Answer<Api["getReadiness"]>["findings"];
   /** The release that this agent runs. */
   readonly version?: string;
+  /** How far this agent has got in a restore of its cluster. */
+  readonly restore?: "downloading" | "waiting" | "settling";
   /** When this agent's certificate expired, in ISO 8601. Absent if it is still valid. */
   readonly certificate_ended?: string;
   /** Set if an operator has to act: a stable error code and the remedy. */

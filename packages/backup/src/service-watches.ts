@@ -63,6 +63,7 @@ export function createGenerationWatch({ options, membership, ownership }: Backup
     cluster: database.cluster,
     others: () => membership.others().length,
     checkOwnership: async () => ownership.checkAndRecordCas(), // Asks the store whether it belongs to this fleet.
+    awaitTurn: async (pending) => options.driver.turns.awaitTurn(pending),
     onSuperseded: onFatal,
     onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
   });

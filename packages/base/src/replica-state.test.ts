@@ -57,6 +57,8 @@ function stateOf(it: Facts): ReplicaState {
 const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "be-ready": (it) => it.synced && !it.joining && (!it.stuck || it.stream || !it.lowerPeer),
   serve: (it) => it.synced,
+  "accept-writes": () => true,
+  "expire-leases": () => true,
   "list-apps": (it) => it.synced || it.full,
   "report-empty": (it) => it.synced,
   "call-absent": (it) => it.synced && !it.stale,

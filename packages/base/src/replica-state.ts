@@ -30,6 +30,10 @@ export interface ReplicaSignals {
   readonly hasRespondingPeer: () => boolean;
   /** No responding member has a lower node id. */
   readonly hasLowestId: () => boolean;
+  /** An operator has restored the cluster, and this agent serves the old data until its turn to restart. */
+  readonly isAwaitingTurn: () => boolean;
+  /** It has the restored data, but other agents or their registrars have yet to follow. It is stale meanwhile. */
+  readonly isSettling: () => boolean;
 }
 
 /** Several conditions can hold at once. In a healthy cluster, none does. */
@@ -50,6 +54,8 @@ export const CONDITIONS = {
   incomplete: (it) => !it.isComplete(),
   "late-members": (it) => it.hasLateMembers(),
   uneven: (it) => it.isUneven(),
+  "awaiting-turn": (it) => it.isAwaitingTurn(),
+  settling: (it) => it.isSettling(),
 } as const satisfies Record<string, (signals: ReplicaSignals) => boolean>;
 
 type Condition = keyof typeof CONDITIONS;
@@ -62,28 +68,32 @@ export const FORBIDDEN_WHILE = {
   /** List all apps. If the replica cannot catch up, its old list is better than none. */
   "list-apps": ["catching-up"],
   /** Tell a view that the replica lacks an app. The view also learns of any staleness, and draws the conclusion. */
-  "report-empty": ["behind"],
+  "report-empty": ["behind", "settling"],
   /** Tell a client that the region lacks an app, in a response that has no age. */
   "call-absent": ["behind", "stale"],
   /** Reuse responses, blame a peer for its late writes, and trust that the fleet has no routers. */
   "count-as-current": ["behind", "stale"],
   /** Stand for election as the publisher. One that cannot receive or save changes would freeze the index. */
-  publish: ["behind", "stuck", "replaceable"],
+  publish: ["behind", "stuck", "replaceable", "settling"],
   /** As the publisher, overrule any index row that is newer than the replica. */
   "overrule-index": ["stale", "incomplete"],
   /** Do the work that a cluster needs only once, and speak for the whole region. */
-  coordinate: ["behind", "minority"],
+  coordinate: ["behind", "minority", "awaiting-turn", "settling"],
   /** Be the first choice of a command that any worker could answer, such as a drain. */
-  "attract-commands": ["behind", "minority", "stale", "unwritable"],
+  "attract-commands": ["behind", "minority", "stale", "unwritable", "awaiting-turn"],
   /** Write what follows from the replica's rows, such as a name, an adoption, an expiry or a note of lost writes. */
   "update-records": ["behind"],
   /** Sign certificates, which requires knowing the revocations and members. */
-  sign: ["behind"],
-  "back-up": ["behind", "unwritable", "incomplete"],
+  sign: ["behind", "awaiting-turn", "settling"],
+  "back-up": ["behind", "unwritable", "incomplete", "awaiting-turn", "settling"],
   /** As a router, assume that a missing heartbeat was never sent. Any single late router may have received it. */
-  "trust-heartbeats": ["unwritable", "late-members"],
+  "trust-heartbeats": ["unwritable", "late-members", "awaiting-turn"],
   /** Prefer its own recent rows to borrowed ones. An unwritable agent's peers have them, and may have newer ones. */
   "prefer-own-writes": ["unwritable"],
+  /** Accept writes other than revocations and leases. A pending restore would revert them. */
+  "accept-writes": ["awaiting-turn"],
+  /** Let leases expire. A registrar stops renewing while its writes are refused. */
+  "expire-leases": ["awaiting-turn"],
 } as const satisfies Record<string, readonly Condition[]>;
 
 type Action = keyof typeof FORBIDDEN_WHILE;
@@ -129,23 +139,35 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
     reachable(): readonly NodeId[];
   };
   readonly database: { readonly refusesWrites: boolean; readonly isComplete: boolean };
+  readonly turns?: {
+    readonly isAwaitingTurn: boolean;
+    readonly hasSwitched: boolean;
+    readonly settlingSinceMs: number | undefined;
+    /** Replaces the agent's own measurement, which takes the peers that have switched for lost. */
+    readonly freshness: SignalSources["agent"]["freshness"];
+  };
 }
 
-export function signalsOf({ nodeId, agent, database, isInMinority }: SignalSources): ReplicaSignals {
+export function signalsOf({ nodeId, agent, database, isInMinority, turns }: SignalSources): ReplicaSignals {
+  const measured = turns ?? agent;
+  // The first agent to switch has no peer to catch up with, and the next one must not wait for it to find that out.
+  const hasRestoredData = (): boolean => turns?.hasSwitched === true && !agent.isJoining && !agent.supersededBy;
   return {
-    hasSynced: () => agent.hasSynced,
+    hasSynced: () => agent.hasSynced || hasRestoredData(),
     isJoining: () => agent.isJoining,
     isSuperseded: () => agent.supersededBy !== undefined,
-    staleSinceMs: () => agent.freshness.staleSinceMs,
-    isStuck: () => agent.freshness.isStuck,
-    hasLateMembers: () => agent.freshness.late.size > 0,
-    isUneven: () => agent.freshness.isUneven,
+    staleSinceMs: () => turns?.settlingSinceMs ?? measured.freshness.staleSinceMs,
+    isStuck: () => measured.freshness.isStuck,
+    hasLateMembers: () => measured.freshness.late.size > 0,
+    isUneven: () => measured.freshness.isUneven,
     isInMinority,
     refusesWrites: () => database.refusesWrites,
     isComplete: () => database.isComplete,
     hasStream: () => agent.reachable().length > 0,
     hasRespondingPeer: () => agent.members().some(({ state }) => isUpFor("work", state)),
     hasLowestId: () => coordinatorOf(nodeId, agent.members()) === nodeId,
+    isAwaitingTurn: () => turns?.isAwaitingTurn === true,
+    isSettling: () => turns?.settlingSinceMs !== undefined,
   };
 }
 
@@ -164,4 +186,6 @@ export const CURRENT_REPLICA: ReplicaSignals = {
   hasStream: () => false,
   hasRespondingPeer: () => false,
   hasLowestId: () => true,
+  isAwaitingTurn: () => false,
+  isSettling: () => false,
 };

@@ -30,6 +30,7 @@ import { DatabaseUpkeep } from "./database-upkeep.js";
 import { LocalWrites } from "./local-writes.js";
 import { joiningRecorder, startsAsNewcomer } from "./newcomer.js";
 import { savePeers, startSavingPeers } from "./peer-saving.js";
+import { RestoreTurns } from "./restore-turns.js";
 import { type StepObserver, StepRunner } from "./step-runner.js";
 import { openStreams } from "./stream-inputs.js";
 import { TimerInputs } from "./timer-inputs.js";
@@ -39,6 +40,7 @@ export type AgentListener = (event: AgentEvent) => void;
 export class AgentDriver {
   readonly database: ReplicatedDatabase;
   readonly replica: ReplicaState;
+  readonly turns: RestoreTurns;
   /** The one signal of `replica` that a tier measures. */
   isInMinority = (): boolean => false;
   /** Repairs and housekeeping, which change the database without a step. */
@@ -90,7 +92,8 @@ export class AgentDriver {
     });
     const { nodeId } = dataDir.identity;
     const isInMinority = (): boolean => this.isInMinority();
-    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.#agent, database, isInMinority }));
+    this.turns = new RestoreTurns({ agent: this.#agent, database, dataDir, emit: (event) => this.#emit(event) });
+    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.#agent, database, isInMinority, turns: this.turns }));
     this.#steps = new StepRunner({
       agent: this.#agent,
       blackBox,
@@ -112,7 +115,7 @@ export class AgentDriver {
   static async start(options: AgentDriverOptions): Promise<AgentDriver> {
     const { blackBox = new BlackBox() } = options;
     const driver = new AgentDriver(options, blackBox);
-    driver.#streams = await openStreams(options, driver.#steps);
+    driver.#streams = await openStreams(options, driver.#steps, driver.turns);
     try {
       driver.#membership = await startMembership(options, blackBox, {
         onInput: (input) => driver.#steps.enqueue(input),
@@ -135,7 +138,8 @@ export class AgentDriver {
     const sweep = (): boolean => this.#steps.queue.hasExclusiveWork || this.upkeep.sweep();
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),
-      ...startSavingPeers(this.#agent, this.#dataDir),
+      // During a restore, the peers in the other generation only seem dead.
+      ...startSavingPeers(this.#agent, this.#dataDir, () => this.turns.stage !== undefined),
       startSweeping(sweep),
     );
   }
@@ -148,6 +152,7 @@ export class AgentDriver {
     const peersSaved = savePeers(this.#agent, this.#dataDir);
     this.#steps.isStopped = true;
     this.upkeep.stop();
+    this.turns.close();
     this.#timers.cancelTimeouts();
     for (const stop of this.#periodicTasks) stop();
     await this.#membership?.leave();

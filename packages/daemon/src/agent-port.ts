@@ -56,6 +56,7 @@ export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
       return {
         ...readinessOf(driver, database, otherReasons, findings, lockedOutError(), security?.expiredAt),
         version,
+        ...(driver.turns.stage !== undefined && { restore: driver.turns.stage }),
       };
     },
     metrics: () => metrics.text(),

@@ -30,6 +30,7 @@ import { notifySystemd } from "./readiness/notify-systemd.js";
 import type { FindingText } from "./findings/reported-findings.js";
 import { createAgentPort } from "./agent-port.js";
 import type { RestrictedWriteCheck } from "./client-writes.js";
+import { awaitingTurnError } from "./restore-turns.js";
 import { serveApi } from "./serve-api.js";
 
 export class Daemon {
@@ -110,7 +111,7 @@ export class Daemon {
 
   /** The members whose replication is lagging. The event `freshness` is emitted whenever this changes. */
   get freshness(): Pick<AgentDriver["agent"]["freshness"], "late" | "stalled" | "stuck"> {
-    return this.#replication.agent.freshness;
+    return this.#replication.turns.freshness;
   }
 
   /**
@@ -129,8 +130,9 @@ export class Daemon {
     return this.#replication.agent.hasCaughtUpWith(node, untilMs);
   }
 
+  /** During a restore, the peers that are taking turns count as alive. */
   members(): ReturnType<AgentDriver["members"]> {
-    return this.#replication.members();
+    return this.#replication.turns.members();
   }
 
   /** The controls for joining the cluster. A tier uses them when an outside source, such as a router, names members. */
@@ -254,6 +256,7 @@ export class Daemon {
     this.access.signOutgoingRequests();
     for (const feature of features) await feature.start(context, this.config);
     await serveApi(this.#parts, this.agent, context.routes, handlers);
+    this.#replication.turns.isServing = true;
     // `notifies` is set if systemd is waiting to hear that the agent has started.
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
@@ -276,6 +279,11 @@ export class Daemon {
   #assertMayWrite(write: Write): void {
     const { ownHostRevokedError } = this.access;
     if (ownHostRevokedError !== undefined) throw ownHostRevokedError;
+    if (!this.replica.may("accept-writes")) {
+      const isLease =
+        write.kind === "rows" && write.rows.every(({ table }) => table === this.database.registrars.table);
+      if (!isLease) throw awaitingTurnError();
+    }
     this.#assertTierAllows(write);
   }
 }

@@ -5,8 +5,10 @@ import { everySeconds, type Stop, systemNow } from "@patina/system";
 
 const REMEMBER_PEERS_EVERY_SECONDS = 30;
 
-export function startSavingPeers(agent: Agent, dataDir: DataDir): Stop[] {
-  const save = (): void => void savePeers(agent, dataDir);
+export function startSavingPeers(agent: Agent, dataDir: DataDir, isPaused: () => boolean): Stop[] {
+  const save = (): void => {
+    if (!isPaused()) void savePeers(agent, dataDir);
+  };
   // A new member is saved within a second, because an agent that restarts during a network partition must know which
   // members it cannot reach.
   let lastMemberCount = 0;

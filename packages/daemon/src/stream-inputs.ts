@@ -1,10 +1,15 @@
 /** Turns everything that happens on _streams_, the TCP connections between members, into inputs for replication. */
 import type { AgentDriverOptions } from "./driver-options.js";
 import { type StreamEvents, Streams } from "./io/streams.js";
+import type { RestoreTurns } from "./restore-turns.js";
 import type { StepRunner } from "./step-runner.js";
 
 /** Starts listening at the gossip address. */
-export async function openStreams(options: AgentDriverOptions, steps: StepRunner): Promise<Streams> {
+export async function openStreams(
+  options: AgentDriverOptions,
+  steps: StepRunner,
+  turns: RestoreTurns,
+): Promise<Streams> {
   const { gossip, security, tellTime, database } = options;
   const events: StreamEvents = {
     onOpened: (stream, direction, node) => {
@@ -18,6 +23,7 @@ export async function openStreams(options: AgentDriverOptions, steps: StepRunner
     // The same port also answers members that ask for the time, or for the cluster's identity.
     tellTime,
     cluster: database.cluster,
+    answerPoll: (generation) => turns.answerPoll(generation),
   };
   return Streams.open(gossip.address, events, security?.credentials);
 }

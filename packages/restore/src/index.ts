@@ -30,3 +30,4 @@ export type { StoreAccess } from "./store/move-request.js";
 export { surveyFleet } from "./store/survey.js";
 export { copyAndCommitMove, switchAgents } from "./store/move-store.js";
 export type { RestorePlan } from "./procedures/request.js";
+export { switchingLines } from "./procedures/switching.js";

@@ -12,5 +12,6 @@ export function regionPeers(daemon: Daemon): RegionPeers {
     if (members.length > 0) lastKnown = [...new Set(members.map(({ meta }) => meta.api))];
     return lastKnown;
   };
-  return { apis, generation, connect: (api, events) => connectToPeer(api, events, name) };
+  const isSettling = (): boolean => daemon.replica.is("settling");
+  return { apis, generation, isSettling, connect: (api, events) => connectToPeer(api, events, name) };
 }

@@ -160,6 +160,7 @@ function ownRegion(
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
+    isSettling: () => daemon.replica.is("settling"),
 
     // A worker is "cut off" while it reaches less than half of its region. The next three facts describe such a worker.
     hasRollCall: () => workers.hasRollCall, // The routers tell the worker which hosts are running.

@@ -73,8 +73,10 @@ export class OwnRegistrars {
    */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { database, nodeId } = this.#daemon;
-    this.#workerLeases.inMemory.tick(database.refusesWrites);
-    this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
+    if (this.#daemon.replica.may("expire-leases")) {
+      this.#workerLeases.inMemory.tick(database.refusesWrites);
+      this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
+    }
     if (!database.refusesWrites) this.#writeChanges();
     const expiries = this.#expiryExchange.exchange(this.#workerLeases.unwrittenExpiries());
     // A starting agent's writes wait for its peers, but its lookups do not. On an unwritable disk, registrars may be

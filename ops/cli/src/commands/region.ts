@@ -20,6 +20,11 @@ const CHECKPOINT_HELP =
   "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
 const KEEP_LEASED_HELP = "keep the machines that registrars and schedulers hold under leases as they are now";
 
+const AT_ONCE = [
+  "--at-once",
+  "restart all agents together: the old data goes sooner, but lookups fail meanwhile",
+] as const;
+
 export function addRegion(program: Command): void {
   const region = program
     .command("region")
@@ -51,6 +56,7 @@ export function addRegion(program: Command): void {
   );
   withDestructiveOptions(withCommon(global.command("rebuild")))
     .description("discard the index, and build it from the regions again")
+    .option(...AT_ONCE)
     .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
@@ -60,6 +66,7 @@ function withRestoreOptions(command: Command): Command {
     withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")),
   )
     .requiredOption("--from <checkpoint>", from, checkpointArgument)
+    .option(...AT_ONCE)
     .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
     .option("--replace", "replace existing data; agents restart, and keep their old data directories");
 }
@@ -67,5 +74,7 @@ function withRestoreOptions(command: Command): Command {
 function withRollbackOptions(command: Command): Command {
   return withDestructiveOptions(
     withCommon(command.description("reset a running cluster to a checkpoint, as a new generation")),
-  ).requiredOption("--to <checkpoint>", CHECKPOINT_HELP, checkpointArgument);
+  )
+    .option(...AT_ONCE)
+    .requiredOption("--to <checkpoint>", CHECKPOINT_HELP, checkpointArgument);
 }

@@ -4,7 +4,7 @@
  * `checkpoint` is null, rebuilds the global index from the regions.
  */
 import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
-import type { RestorePlan } from "@patina/restore";
+import { type RestorePlan, switchingLines } from "@patina/restore";
 import { counted } from "../output.js";
 import { leaseLines } from "./restore-leases-text.js";
 import { countsText, NO_ROWS, rowsText } from "./restore-text.js";
@@ -12,8 +12,8 @@ import { countsText, NO_ROWS, rowsText } from "./restore-text.js";
 /** `isCopy` means that the data comes from another fleet's store. */
 export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
-  const restart = restartLines(plan, fleet);
   const schemas = schemaLines(plan);
+  const restart = [...restartLines(plan, fleet), ...switchingLines(plan)];
   if (checkpoint === null)
     return ["discard the index, and build it from the regions", ...userTableLines(plan), ...restart, ...schemas];
   const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...restart];

@@ -21,6 +21,7 @@ import { planLines } from "./restore-plan-text.js";
 export interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly keepLeased?: boolean;
   readonly store?: string;
+  readonly atOnce?: boolean;
 }
 
 export interface RestoreOutcome {
@@ -53,6 +54,7 @@ export async function runRestore(
     cluster,
     keepsLeased: options.keepLeased === true,
     isDryRun: dryRun === true,
+    isAtOnce: options.atOnce,
     // Who requested the restore and why, for the audit log.
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {

@@ -87,7 +87,7 @@ test("on a terminal, a rollback counts down, and Ctrl-C then changes nothing", n
   });
   await once(terminal, "close");
   expect(shown).toMatch(/Plan:[^]*reset iad to [^]*This starts in 10 s[^]*Interrupted. Nothing was changed./);
-  expect(await fleet.client("iad-1").call(API.getPendingRestore)).toEqual({ pending: null });
+  expect(await fleet.client("iad-1").call(API.getPendingRestore)).toEqual({ pending: null, takes_turns: true });
   expect(await generation()).toBe(1);
 });
 

@@ -80,7 +80,7 @@ test("through a tunnel, a cluster that runs out of reach is neither restored nor
     [4, expect.stringContaining("cannot reach fra, which may still be running")],
     [0, expect.stringContaining("restart 1 agent that this host cannot reach and that may be RUNNING")],
   ]);
-  expect(await fleet.client("global-1").call(API.getPendingRestore)).toEqual({ pending: null });
+  expect(await fleet.client("global-1").call(API.getPendingRestore)).toEqual({ pending: null, takes_turns: true });
 });
 
 test("through a router, it queries the regions, and tells an agent that is down from one that it cannot reach", async () => {

@@ -31,7 +31,10 @@ export function addCheckpointRoutes(
   }));
   // Writes a small object. A caller that then finds the object knows that it uses the same store as this agent.
   serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
-  serve(app, API.getPendingRestore, async () => ({ pending: (await generations?.pending()) ?? null }));
+  serve(app, API.getPendingRestore, async () => ({
+    pending: (await generations?.pending()) ?? null,
+    takes_turns: true,
+  }));
   // If there is a newer generation, `pending` only reports it, but `check` makes the agent exit in order to apply it.
   serve(app, API.checkGeneration, async () => ({ generation: await generations?.check() }));
 }

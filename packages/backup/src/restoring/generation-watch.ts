@@ -1,7 +1,7 @@
 /**
  * Detects that an operator has restored this agent's cluster. A restore starts a new numbered generation, and writes a
- * record of that generation to the object store. The agent then exits, and replaces its data at its next start. The
- * watch believes only the store, so an API client cannot make an agent discard its data.
+ * record of that generation to the object store. The agent then awaits its turn, exits, and replaces its data at its
+ * next start. The watch believes only the store, so an API client cannot make an agent discard its data.
  *
  * The watch polls periodically. A cheap poll just requests the next generation's record. A full check (`check`) lists
  * the store, and can also be run on request.
@@ -10,13 +10,26 @@ import { AppError } from "@patina/base";
 import {
   foreignStoreError,
   currentGenerationIfNewer,
+  type CurrentGeneration,
+  downloadAhead,
   generationKey,
+  readChain,
   type ObjectStore,
   type OwnershipVerdict,
 } from "@patina/checkpoint";
 import type { Answer, Api } from "@patina/contract";
 import { FirstStoreRead } from "./first-store-read.js";
 import { writeGenerationOverMarker } from "./generation-over-marker.js";
+
+/** A restore that this agent has yet to apply. */
+export interface PendingSwitch {
+  readonly generation: number;
+  /** The node ids of the agents that were running at the commit. */
+  readonly running: readonly string[];
+  readonly inTurns: boolean;
+  /** Fetches the generation's initial checkpoint for the next start. */
+  readonly download: () => Promise<void>;
+}
 
 export interface GenerationWatchOptions {
   readonly objects: ObjectStore;
@@ -32,6 +45,8 @@ export interface GenerationWatchOptions {
    * Called when there is a newer generation. The process must exit, so that its next start restores that generation.
    */
   readonly onSuperseded: (error: AppError) => void;
+  /** Delays `onSuperseded` until this agent may stop serving. */
+  readonly awaitTurn?: (pending: PendingSwitch) => Promise<void>;
   /** Called when a background check fails. */
   readonly onFailed: (error: unknown) => void;
 }
@@ -55,6 +70,8 @@ export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #ticks = 0;
+  #switchingTo = 0;
+  #isClosed = false;
   /** Retries `check` until it succeeds, if the agent could not read the store at startup. */
   readonly #firstRead: FirstStoreRead;
   #pendingRequest: Promise<PendingRestore> | undefined;
@@ -71,23 +88,36 @@ export class GenerationWatch {
   }
 
   /**
-   * Lists the store, returns its newest generation, and calls `onSuperseded` if that is newer than the agent's. Throws
+   * Lists the store, returns its newest generation, and begins the switch if that is newer than the agent's. Throws
    * store errors, and `store-foreign` for another fleet's store.
    */
   async check(): Promise<number> {
-    const { objects, cluster, onSuperseded } = this.#options;
+    const { objects, cluster } = this.#options;
     if ((await this.#options.checkOwnership()) === "foreign") throw foreignStoreError(objects, cluster.name);
     const newerGeneration = await currentGenerationIfNewer(objects, cluster.name, cluster.generation);
     this.#firstRead.markDone();
     if (newerGeneration === undefined) return cluster.generation;
-    const { generation, opened } = newerGeneration;
+    if (newerGeneration.generation > this.#switchingTo) void this.#switchTo(newerGeneration);
+    return newerGeneration.generation;
+  }
+
+  async #switchTo({ generation, opened }: CurrentGeneration): Promise<void> {
+    const { objects, cluster, nodeDir, awaitTurn, onSuperseded, onFailed } = this.#options;
+    this.#switchingTo = generation;
     const { by, reason } = opened ?? MISSING_RECORD;
     // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
     try {
-      writeGenerationOverMarker(this.#options.nodeDir);
+      writeGenerationOverMarker(nodeDir);
     } catch (thrown) {
-      this.#options.onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
+      onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
     }
+    const { running = [], inTurns = false, manifestId = null } = opened ?? {};
+    const download = async (): Promise<void> => {
+      if (manifestId === null) return;
+      await downloadAhead({ objects, chain: await readChain(objects, cluster.name, manifestId), dataDir: nodeDir });
+    };
+    await awaitTurn?.({ generation, running, inTurns, download }).catch(onFailed);
+    if (this.#isClosed) return;
     onSuperseded(
       new AppError(
         "generation-over",
@@ -97,7 +127,6 @@ export class GenerationWatch {
         },
       ),
     );
-    return generation;
   }
 
   /**
@@ -120,6 +149,7 @@ export class GenerationWatch {
   }
 
   close(): void {
+    this.#isClosed = true;
     clearInterval(this.#timer);
     this.#firstRead.close();
   }

@@ -29,6 +29,10 @@ const generationSchema = z.object({
   keepLeased: z.boolean().optional(),
   atMs: timeSchema,
   by: z.string(),
+  /** The node ids of the agents that were running. Commands of 0.5.0 and earlier omit this field and the next. */
+  running: z.array(z.string()).optional(),
+  /** Whether those agents restart one after another. */
+  inTurns: z.boolean().optional(),
   /** The JSON state that the restore command needs to resume after an interruption. Agents do not read it. */
   resume: z.string().optional(),
   /**

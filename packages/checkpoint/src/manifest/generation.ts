@@ -31,6 +31,8 @@ export interface OpenGeneration {
   readonly atMs: number;
   readonly by: string;
   readonly keepLeased?: boolean;
+  readonly running?: string[];
+  readonly inTurns?: boolean;
   /** The JSON state that the restore command needs to resume after an interruption. */
   readonly resume?: string;
 }

@@ -81,6 +81,18 @@ export async function restoreDataDir(restore: RestoreDataDir): Promise<Restored>
   return whilePinned(restore.objects, cluster, id, () => buildAndSwap(restore));
 }
 
+/**
+ * Downloads the chain and checks its hashes while an agent still uses `dataDir`. The next restore of that chain resumes
+ * from these files, as it does after an interruption.
+ */
+export async function downloadAhead(restore: Pick<RestoreDataDir, "objects" | "chain" | "dataDir">): Promise<void> {
+  const { id, cluster } = must(restore.chain.at(-1), "a checkpoint to restore");
+  const building = `${resolve(restore.dataDir)}${BUILDING}${id}`;
+  await assertDiskSpace(building, chainBytes(restore.chain) - (await bytesIn(building)));
+  await makeDirectory(building);
+  await whilePinned(restore.objects, cluster, id, () => fetchChain(restore, building));
+}
+
 async function buildAndSwap(restore: RestoreDataDir): Promise<Restored> {
   const { chain, replace, isDone = () => true, onProgress = ignoreProgress } = restore;
   const manifest = must(chain.at(-1), "a checkpoint to restore");

@@ -67,6 +67,10 @@ export const clusterRoutes = declare({
           .optional()
           .describe(`The warnings with their names and remedies. ${NEWER}`),
         version: z.string().optional().describe(`The release that this agent runs. ${NEWER}`),
+        restore: z
+          .enum(["downloading", "waiting", "settling"])
+          .optional()
+          .describe("Set while this agent is switching to restored data. It refuses writes until it is `settling`."),
         certificate_ended: z
           .string()
           .optional()

@@ -218,12 +218,13 @@ export const recoveryRoutes = declare({
         pending: z
           .object({ generation: z.int(), by: z.string(), reason: z.string(), at: z.string().nullable() })
           .nullable(),
+        takes_turns: z.boolean().optional().describe("Whether this agent keeps serving until its turn to restart."),
       }),
     ),
   },
   checkGeneration: {
     at: "POST /v1/generation/check",
-    summary: "Checks now whether a newer generation exists. If so, the agent restarts from it.",
+    summary: "Checks now whether a newer generation exists. If so, the agent restarts from it in its turn.",
     right: "operate",
     isRepeatable: true,
     answer: named("Generation", () => z.object({ generation: z.int().optional().describe("Absent without a store.") })),

@@ -8,12 +8,12 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { Connectivity } from "./lag.js";
 
 export function connectivityOf(
-  driver: Pick<AgentDriver, "agent" | "replica" | "wasLastDialAccepted" | "membership" | "database">,
+  driver: Pick<AgentDriver, "agent" | "turns" | "replica" | "wasLastDialAccepted" | "membership" | "database">,
 ): Connectivity {
   const { agent, membership, database } = driver;
   return {
     isStale: driver.replica.is("stale"),
-    freshness: agent.freshness,
+    freshness: driver.turns.freshness,
     members: agent.members(),
     reachable: agent.reachable(), // Members with an open TCP connection.
     unheard: membership.unheard, // Members whose UDP datagrams are not arriving.

@@ -1,10 +1,12 @@
 /**
  * Asks running members which generation their cluster is in, with an HTTP request to their gossip port. The generation
  * is a number that increases with each restore of the cluster, and members reject data from older generations. A new
- * agent therefore needs the number before it can create its database.
+ * agent therefore needs the number before it can create its database. During a restore, agents also use the request to
+ * take turns.
  */
-import { request } from "node:http";
-import { connect, type Socket } from "node:net";
+import { type IncomingHttpHeaders, request } from "node:http";
+import { connect } from "node:net";
+import type { PeerProgress } from "@patina/backup";
 import type { ClusterId } from "@patina/base";
 import { type Credentials, MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
@@ -12,14 +14,19 @@ import { parseAddress } from "@patina/system";
 export const GENERATION_PATH = "/generation";
 /** The response header, whose value has the form `CLUSTER GENERATION`. */
 export const GENERATION_HEADER = "patina-generation";
+/** In a request, the generation that a restore has opened. In a response, the stage that the member has reached. */
+export const RESTORE_HEADER = "patina-restore";
 
 const ANSWER_WITHIN_MS = 5000;
+const PROGRESS_WITHIN_MS = 2000;
 /** The most seeds that are asked. */
 const ASKED_MAX = 16;
 
 interface Question {
   readonly cluster: string;
-  readonly dial: () => Socket;
+  readonly address: string;
+  readonly tls: MemberTls | undefined;
+  readonly headers?: Record<string, string>;
   readonly signal: AbortSignal;
 }
 
@@ -36,32 +43,44 @@ export async function askGeneration(
   cluster: string,
   credentials: Credentials | undefined,
 ): Promise<number | undefined> {
-  const tls = credentials && new MemberTls(credentials);
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  const responses = addresses.slice(0, ASKED_MAX).map(async (address) => {
-    const dial = (): Socket =>
-      tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
-    // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
-    return generationAt({ cluster, dial, signal }).catch(() => undefined);
-  });
-  const generations = (await Promise.all(responses)).filter((generation) => generation !== undefined);
+  const tls = credentials && new MemberTls(credentials);
+  const responses = addresses.slice(0, ASKED_MAX).map(async (address) => ask({ address, cluster, tls, signal }));
+  const generations = (await Promise.all(responses)).flatMap((response) => response?.generation ?? []);
   return generations.length === 0 ? undefined : Math.max(...generations);
 }
 
-async function generationAt(question: Question): Promise<number | undefined> {
-  const header = (await fetchHeader(question)) ?? "";
-  // For example `iad 3`.
-  const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec(header) ?? [];
-  return name === question.cluster ? Number(generation) : undefined;
+/** Asks a member how far it has got in switching to `restored`. This also makes an unaware member check its store. */
+export async function askProgress(
+  address: string,
+  restored: ClusterId,
+  credentials: Credentials | undefined,
+): Promise<PeerProgress> {
+  const tls = credentials && new MemberTls(credentials);
+  const headers = { [RESTORE_HEADER]: String(restored.generation) };
+  const signal = AbortSignal.timeout(PROGRESS_WITHIN_MS);
+  const response = await ask({ address, cluster: restored.name, tls, signal, headers });
+  if (response === undefined || response.stage === "starting") return "absent";
+  if (response.generation >= restored.generation) return "switched";
+  return response.stage === "downloading" || response.stage === "waiting" ? response.stage : "unaware";
 }
 
-/** Sends the request, and returns the response's generation header. Throws if the member does not respond. */
-async function fetchHeader({ dial, signal }: Question): Promise<string | undefined> {
-  const socket = dial();
-  return new Promise<string | undefined>((resolve, reject) => {
-    const httpRequest = request({ path: GENERATION_PATH, createConnection: () => socket, signal }, ({ headers }) =>
-      resolve(headers[GENERATION_HEADER]?.toString()),
-    );
-    httpRequest.on("error", reject).end();
+async function ask(question: Question): Promise<{ generation: number; stage: string | undefined } | undefined> {
+  // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
+  const headers = await fetchHeaders(question).catch((): IncomingHttpHeaders => ({}));
+  // For example `iad 3`.
+  const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec(headers[GENERATION_HEADER]?.toString() ?? "") ?? [];
+  if (name !== question.cluster) return undefined;
+  return { generation: Number(generation), stage: headers[RESTORE_HEADER]?.toString() };
+}
+
+/** Throws if the member does not respond. */
+async function fetchHeaders({ address, tls, signal, headers = {} }: Question): Promise<IncomingHttpHeaders> {
+  const socket = tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
+  return new Promise<IncomingHttpHeaders>((resolve, reject) => {
+    const options = { path: GENERATION_PATH, createConnection: () => socket, signal, headers };
+    request(options, (response) => resolve(response.headers))
+      .on("error", reject)
+      .end();
   }).finally(() => socket.destroy());
 }

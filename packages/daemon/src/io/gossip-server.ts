@@ -7,7 +7,7 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer, type Server as SecureServer } from "node:https";
 import type { ClusterId } from "@patina/base";
 import type { MemberTls } from "@patina/security";
-import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf } from "./generation-question.js";
+import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf, RESTORE_HEADER } from "./generation-question.js";
 import { TIME_HEADER } from "./time-question.js";
 
 /**
@@ -22,19 +22,23 @@ export interface GossipAnswers {
   readonly tellTime?: (() => string) | undefined;
   /** The cluster's name and generation, for a new agent that asks for the generation. */
   readonly cluster?: ClusterId;
+  /** Takes the request's `RESTORE_HEADER`, and returns the response's. */
+  readonly answerPoll?: (generation: number) => string | undefined;
 }
 
 /** Without `memberTls`, the server uses plaintext. */
 export function createGossipServer(
   memberTls: MemberTls | undefined,
-  { tellTime, cluster }: GossipAnswers,
+  { tellTime, cluster, answerPoll }: GossipAnswers,
 ): Server | SecureServer {
-  const answer: RequestListener = ({ url }, response) => {
+  const answer: RequestListener = ({ url, headers }, response) => {
     if (url === "/time" && tellTime !== undefined)
       response.writeHead(204, { connection: "close", [TIME_HEADER]: tellTime() }).end();
-    else if (url === GENERATION_PATH && cluster !== undefined)
+    else if (url === GENERATION_PATH && cluster !== undefined) {
+      const stage = answerPoll?.(Number(headers[RESTORE_HEADER] ?? 0));
+      if (stage !== undefined) response.setHeader(RESTORE_HEADER, stage);
       response.writeHead(204, { connection: "close", [GENERATION_HEADER]: generationHeaderOf(cluster) }).end();
-    else response.writeHead(426, { connection: "close" }).end();
+    } else response.writeHead(426, { connection: "close" }).end();
   };
   const limits = { headersTimeout: HANDSHAKE_TIMEOUT_MS, requestTimeout: HANDSHAKE_TIMEOUT_MS };
   if (memberTls === undefined) return createServer(limits, answer);

@@ -4,12 +4,14 @@
  * prints its progress through these states:
  *
  *   1. It is in an old generation. The command tells it to check the store.
- *   2. It restarts and downloads the checkpoint, and does not respond meanwhile.
- *   3. It has the data, and is looking for the other members.
- *   4. It is ready.
+ *   2. It downloads the checkpoint, and waits for its turn. The agents arrange the turns among themselves.
+ *   3. It restarts, and does not respond meanwhile.
+ *   4. It has the data, and is waiting for the other members.
+ *   5. It is ready.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
+import { TURN_LIMITS } from "@patina/backup";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, type FleetAgent, mapLimited, isUnreachable } from "@patina/operator";
@@ -24,7 +26,12 @@ const BYTES_PER_MS_MIN = 1000;
 const POLL_MS = 250;
 
 const READY = "is ready";
-const RESTARTING = "is restarting and fetching the checkpoint";
+const RESTARTING = "is restarting from the checkpoint";
+const STAGES = {
+  downloading: "is downloading the checkpoint, and still serves lookups",
+  waiting: "is waiting for its turn, and still serves lookups",
+  settling: "has the data, and is waiting for the other agents and their writers",
+} as const;
 const UNREACHABLE = "is unreachable; it restores itself when it starts";
 
 /**
@@ -37,6 +44,8 @@ export async function switchAgentsToGeneration(
   launched: readonly string[],
 ): Promise<RestoredAgent[]> {
   const { fleet, cluster, say } = restore;
+  if (restore.isAtOnce === true && plan.switching?.inTurns === true)
+    say("--at-once has no effect, because the earlier run has already told the agents to take turns");
   const listed = agentsOfCluster(fleet, cluster);
   // Include the agents that were running when the plan was made, because their peers may not list them while they
   // restart.
@@ -45,11 +54,12 @@ export async function switchAgentsToGeneration(
   // Only agents that are known to be running are waited for. Any other agent is added as soon as it responds.
   const awaitedUrls = new Set([...plan.running, ...launched]);
   const states = new Map<FleetAgent, string>();
+  const told = new Set<FleetAgent>();
   const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);
-  const deadlineMs = systemNow().monotonicMs + RESTART_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
+  const deadlineMs = systemNow().monotonicMs + TURN_LIMITS.settleMs + RESTART_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
   for (;;) {
     await mapLimited(pending(), async (agent) => {
-      const state = await advance(agent, plan);
+      const state = await advance(agent, plan, told);
       if (state !== undefined) awaitedUrls.add(agent.api);
       const stateIfSilent = awaitedUrls.has(agent.api) ? RESTARTING : UNREACHABLE;
       const text = state ?? stateIfSilent;
@@ -75,16 +85,24 @@ export async function switchAgentsToGeneration(
 /**
  * Prompts the agent to switch if it has not yet, and describes its progress. Returns undefined if it does not respond.
  */
-async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan): Promise<string | undefined> {
+async function advance(
+  agent: FleetAgent,
+  { cluster, generation }: RestorePlan,
+  told: Set<FleetAgent>,
+): Promise<string | undefined> {
   try {
     const runningAgent = await describeAgent(agent, cluster);
     if (runningAgent === undefined) return undefined;
-    if (runningAgent.generation < generation) {
-      if ((await triggerGenerationCheck(agent)) >= generation) return RESTARTING;
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { ready, restore: stage } = await client.call(API.getReadiness);
+    // Even a waiting agent is told once, because it may be waiting for an earlier restore.
+    const isInLine = told.has(agent) && (stage === "downloading" || stage === "waiting");
+    if (runningAgent.generation < generation && !isInLine) {
+      told.add(agent);
+      if ((await triggerGenerationCheck(agent)) >= generation) return `has found generation ${generation}`;
       return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
     }
-    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { ready } = await client.call(API.getReadiness);
+    if (stage !== undefined) return STAGES[stage];
     return ready ? READY : "has the data, and is looking for the other members";
   } catch (thrown) {
     return isUnreachable(thrown) ? RESTARTING : `answers ${asAppError(thrown).code}: ${messageOf(thrown)}`;

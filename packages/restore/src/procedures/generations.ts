@@ -104,6 +104,7 @@ export async function openNextGeneration(
     // All writes of the new generation must have timestamps above this floor.
     floor: String(timestampFloorOf(initialCheckpoint, atMs)),
     atMs,
+    ...(plan.switching && { running: plan.switching.nodes, inTurns: plan.switching.inTurns }),
     by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
     // `refused` lists the checkpoints that the restore did not trust, such as those of a revoked host.
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),

@@ -12,6 +12,7 @@ import type { InitialDatabase } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 import { compareSchemas } from "./schema-files.js";
+import { planSwitching } from "./switching.js";
 import { countTokens } from "./tokens.js";
 
 const COUNTED_WITHIN_MS = 120_000;
@@ -22,7 +23,7 @@ const COUNTED_WITHIN_MS = 120_000;
 const COUNTING_MAX = 4;
 
 export async function planOf(
-  { cluster }: RestoreCluster,
+  restore: RestoreCluster,
   { database, branches, damaged, refused, parent, atMs, ownTables }: InitialDatabase,
   running: readonly RunningAgent[],
   generation: number,
@@ -38,7 +39,7 @@ export async function planOf(
   const chunks = manifests.flatMap(({ content }) => content.chunks);
   const rows = Object.fromEntries(Object.entries(tables).map(([table, { rows: count }]) => [table, count ?? 0]));
   return {
-    cluster,
+    cluster: restore.cluster,
     generation,
     checkpoint,
     merged,
@@ -56,6 +57,7 @@ export async function planOf(
     changed: parent === undefined ? {} : await changedRows(running, parent.id, rows),
     running: running.map(({ api }) => api),
     ...schemaEffects,
+    ...(await planSwitching(restore, running)),
     ...(ownTables === undefined ? {} : { ownTables }),
   };
 }

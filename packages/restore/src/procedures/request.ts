@@ -29,6 +29,8 @@ export interface RestoreCluster {
   /** The details for the event log: who requested the restore, and any reason that they gave. */
   readonly asked?: Pick<EventStart, "action" | "by" | "user" | "reason">;
   readonly isDryRun?: boolean;
+  /** Restarts all running agents together, instead of in turns. */
+  readonly isAtOnce?: boolean | undefined;
   /** Called with the plan before anything is changed. It can throw to cancel the restore. */
   readonly confirm?: (plan: RestorePlan) => Promise<void>;
   /**
@@ -104,6 +106,8 @@ export const planSchema = z.object({
   leased: z.object({ isKept: z.boolean(), rows: counts, unread: z.array(z.string()) }).optional(),
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
+  /** How the running agents, given by node id, restart. `older` names those whose release cannot take turns. */
+  switching: z.object({ nodes: z.array(z.string()), inTurns: z.boolean(), older: z.string().optional() }).optional(),
   /** Set if no agent responded, although the cluster took this checkpoint recently. Running agents are rolled back. */
   mayBeRunning: z.object({ checkpoint: z.string(), ageSeconds: z.number() }).optional(),
   /** How the running agents' schema files differ from the restored schema. Absent if they all match. */

@@ -43,6 +43,8 @@ export class NewerCache<Part> {
   #shouldKeep(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): boolean {
     if (this.#confirmed === undefined) return false;
     const { api, generation, atMs } = this.#confirmed;
+    // Until a restore has settled, the new generation may lack services that are running.
+    if (answer.settling === true && answer.generation > generation) return sentMs - atMs < KEEP_MS;
     // The agent that filled the cache has all its data, and a restore is meant to bring back older rows.
     if (peer.api === api || answer.generation !== generation) return false;
     // A starting agent reports the age of its newest row, which in a quiet region does not mean that it lacks any.

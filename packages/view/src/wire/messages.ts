@@ -124,6 +124,8 @@ interface WorkerStatus {
   readonly stale_ms?: number;
   /** Some agent of the region lags. If that agent publishes the region's apps, the routers' index may be outdated. */
   readonly uneven?: true;
+  /** The region was just restored, and some of its agents or registrars have yet to follow. */
+  readonly settling?: true;
 }
 
 /** The status fields that only routers send. */

@@ -66,6 +66,7 @@ export class BorrowedRegion {
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
   #isClosed = false;
+  #openedMs = -Infinity;
 
   constructor(options: BorrowedRegionOptions) {
     this.#options = options;
@@ -101,7 +102,10 @@ export class BorrowedRegion {
     const isCheckScheduled = this.#cancelCheck !== undefined;
     if (!isCheckScheduled) this.#checkReplica(); // This opens the link if the replica has been stale for long enough.
     // Request the app, unless borrowing is impossible or the app is already subscribed.
-    if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
+    // A settling agent is stale from its start, so its first lookups wait for the link to connect.
+    const isConnecting = this.#isSettling && this.#options.clock.monotonicMs() < this.#openedMs + CHECK_EVERY_MS;
+    if (this.#link === undefined || !(this.canBorrow || isConnecting) || this.#link.mirror.get(app) !== undefined)
+      return;
     this.#link.subscribe(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
   }
@@ -140,7 +144,8 @@ export class BorrowedRegion {
     // The result is as stale as the worst source that went into it.
     let staleMs = 0;
     if (status === "kept") staleMs = Math.max(staleMs, this.#borrowedStaleMs(app, nowMs));
-    if (includesReplicaData) staleMs = Math.max(staleMs, this.#replicaStaleMs);
+    // The old generation lacks the restored apps, so it must not prove an app absent either.
+    if (includesReplicaData || this.#isSettling) staleMs = Math.max(staleMs, this.#replicaStaleMs);
     return { part, staleMs, ageMs: regionAgeFunction(link.mirror, entry, own.name) };
   }
 
@@ -148,6 +153,10 @@ export class BorrowedRegion {
     this.#isClosed = true;
     this.#cancelCheck?.();
     this.#link?.close();
+  }
+
+  get #isSettling(): boolean {
+    return this.#options.own.isSettling?.() === true;
   }
 
   get #replicaStaleMs(): number {
@@ -205,6 +214,7 @@ export class BorrowedRegion {
       this.#updateStatus(app);
       this.#notify(app);
     });
+    this.#openedMs = this.#options.clock.monotonicMs();
     link.wake(); // Connects.
     return link;
   }
@@ -242,6 +252,7 @@ export class BorrowedRegion {
 
   #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
     const { viewConfig, own } = this.#options;
+    if (this.#isSettling) return true; // The last lender is restarting, and its services have yet to be written again.
     // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
     // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;

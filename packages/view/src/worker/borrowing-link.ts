@@ -17,6 +17,8 @@ export interface RegionPeers {
   readonly connect: Connect<RegionPart>;
   /** The generation of the worker's own replica. */
   readonly generation: number;
+  /** While this is true, a peer of an earlier generation may lend too. */
+  readonly isSettling?: () => boolean;
 }
 
 export interface BorrowingLinkOptions {
@@ -58,7 +60,7 @@ function connectWhileCurrent(peers: RegionPeers, api: string, events: ChannelEve
   const channel = peers.connect(api, {
     ...events,
     onReply: (reply) => {
-      const refusal = "answered" in reply ? whyCannotLend(reply, peers.generation) : undefined;
+      const refusal = "answered" in reply ? whyCannotLend(reply, peers) : undefined;
       if (refusal === undefined) return events.onReply(reply);
       channel.close();
       events.onClosed(refusal);
@@ -67,8 +69,10 @@ function connectWhileCurrent(peers: RegionPeers, api: string, events: ChannelEve
   return channel;
 }
 
-function whyCannotLend(peer: AgentStatus, generation: number): string | undefined {
-  if (peer.generation !== generation) return `it has generation ${peer.generation} instead of ${generation}`;
+function whyCannotLend(peer: AgentStatus, { generation, isSettling }: RegionPeers): string | undefined {
+  const isAwaitingTurn = peer.generation < generation && isSettling?.() === true;
+  if (peer.generation !== generation && !isAwaitingTurn)
+    return `it has generation ${peer.generation} instead of ${generation}`;
   if (peer.behind === true) return "it has not caught up";
   if (peer.stale_ms !== undefined) return "its replica is stale";
   return (peer.unreached ?? 0) > 0 ? "it reaches less than half of the region" : undefined;

@@ -25,6 +25,8 @@ export interface OwnRegion {
   hasWritten?(app: string, id: string): boolean;
   /** True while the replica cannot store any changes, as on a full disk. */
   isFrozen?(): boolean;
+  /** True after a restore, while the replica may lack services that agents of the old generation still list. */
+  isSettling?(): boolean;
   /** Since when this agent has been cut off, meaning that it can reach less than half of its region. */
   cutOffSinceMs?(): number | undefined;
   /** This agent is cut off, but the routers tell it which other agents of its region are running. */

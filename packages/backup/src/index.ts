@@ -14,7 +14,15 @@
  *   rewrite/       applies the row changes that an operator's undo sends to this agent
  *   salvage/       lists the rows that this agent saved before a restore replaced them
  */
-export { hasSettled, isInLine, isOwnTurn, type Outstanding, type PeerProgress, placeOf, TURN_LIMITS } from "./turns.js";
+export {
+  isInLine,
+  isOwnTurn,
+  type Outstanding,
+  type PeerProgress,
+  placeOf,
+  settlingStep,
+  TURN_LIMITS,
+} from "./turns.js";
 export { Checkpoints } from "./checkpoints.js";
 export { checkpointConfigSchema } from "./config.js";
 export { removeLeftovers } from "./drill/drill-runner.js";

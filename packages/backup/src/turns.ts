@@ -89,7 +89,16 @@ const PATIENCE_MS = {
 
 export type Outstanding = keyof typeof PATIENCE_MS;
 
-/** `elapsedMs` counts from the agent's start, and `unchangedMs` from the last change of `outstanding`. */
-export function hasSettled(outstanding: Outstanding, elapsedMs: number, unchangedMs: number): boolean {
-  return unchangedMs >= PATIENCE_MS[outstanding] || elapsedMs >= TURN_LIMITS.settleMs;
+/**
+ * `elapsedMs` counts from the agent's start, and `unchangedMs` from the last change of `outstanding`. After
+ * `skip-missing`, the agent stops waiting for missing agents, but still waits for the writers of the others.
+ */
+export function settlingStep(
+  outstanding: Outstanding,
+  elapsedMs: number,
+  unchangedMs: number,
+): "wait" | "skip-missing" | "finish" {
+  if (elapsedMs >= TURN_LIMITS.settleMs) return "finish";
+  if (unchangedMs < PATIENCE_MS[outstanding]) return "wait";
+  return outstanding === "agents" ? "skip-missing" : "finish";
 }

@@ -58,6 +58,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "be-ready": (it) => it.synced && !it.joining && (!it.stuck || it.stream || !it.lowerPeer),
   serve: (it) => it.synced,
   "accept-writes": () => true,
+  "accept-rows": () => true,
   "expire-leases": () => true,
   "list-apps": (it) => it.synced || it.full,
   "report-empty": (it) => it.synced,

@@ -34,6 +34,8 @@ export interface ReplicaSignals {
   readonly isAwaitingTurn: () => boolean;
   /** It has the restored data, but other agents or their registrars have yet to follow. It is stale meanwhile. */
   readonly isSettling: () => boolean;
+  /** It is a settling worker, and other workers have yet to finish their turns. */
+  readonly isAwaitingPeers: () => boolean;
 }
 
 /** Several conditions can hold at once. In a healthy cluster, none does. */
@@ -56,6 +58,7 @@ export const CONDITIONS = {
   uneven: (it) => it.isUneven(),
   "awaiting-turn": (it) => it.isAwaitingTurn(),
   settling: (it) => it.isSettling(),
+  "awaiting-peers": (it) => it.isAwaitingPeers(),
 } as const satisfies Record<string, (signals: ReplicaSignals) => boolean>;
 
 type Condition = keyof typeof CONDITIONS;
@@ -92,8 +95,10 @@ export const FORBIDDEN_WHILE = {
   "prefer-own-writes": ["unwritable"],
   /** Accept writes other than revocations and leases. A pending restore would revert them. */
   "accept-writes": ["awaiting-turn"],
+  /** Accept clients' rows. A deploy must not go on while lookups, served from the old generation, cannot show it. */
+  "accept-rows": ["awaiting-turn", "awaiting-peers"],
   /** Let leases expire. A registrar stops renewing while its writes are refused. */
-  "expire-leases": ["awaiting-turn"],
+  "expire-leases": ["awaiting-turn", "awaiting-peers"],
 } as const satisfies Record<string, readonly Condition[]>;
 
 type Action = keyof typeof FORBIDDEN_WHILE;
@@ -141,6 +146,7 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
   readonly database: { readonly refusesWrites: boolean; readonly isComplete: boolean };
   readonly turns?: {
     readonly isAwaitingTurn: boolean;
+    readonly isAwaitingPeers: boolean;
     readonly hasSwitched: boolean;
     readonly settlingSinceMs: number | undefined;
     /** Replaces the agent's own measurement, which takes the peers that have switched for lost. */
@@ -167,6 +173,7 @@ export function signalsOf({ nodeId, agent, database, isInMinority, turns }: Sign
     hasRespondingPeer: () => agent.members().some(({ state }) => isUpFor("work", state)),
     hasLowestId: () => coordinatorOf(nodeId, agent.members()) === nodeId,
     isAwaitingTurn: () => turns?.isAwaitingTurn === true,
+    isAwaitingPeers: () => turns?.isAwaitingPeers === true,
     isSettling: () => turns?.settlingSinceMs !== undefined,
   };
 }
@@ -188,4 +195,5 @@ export const CURRENT_REPLICA: ReplicaSignals = {
   hasLowestId: () => true,
   isAwaitingTurn: () => false,
   isSettling: () => false,
+  isAwaitingPeers: () => false,
 };

@@ -6,6 +6,7 @@ import type { AgentPort, Requester } from "@patina/api";
 import { asAppError, type RowWrite, type Write } from "@patina/base";
 import type { DaemonParts } from "./daemon-parts.js";
 import { WriteAudit } from "./events/write-audit.js";
+import { awaitingTurnError } from "./restore-turns.js";
 import { assertNoDerivedTables } from "./schema/derived-tables.js";
 
 /** Rejects if a token that is restricted to the apps matching `patterns` may not write these rows. */
@@ -33,6 +34,7 @@ export function clientWrites(parts: DaemonParts, guards: WriteGuards): AgentPort
     // Derived tables are computed by Patina, so clients may not write them.
     assertNoDerivedTables(write, derivedTables);
     guards.assertMayWrite(write);
+    if (!driver.replica.may("accept-rows")) throw awaitingTurnError();
     const request = requests.get(client) ?? { audit: new WriteAudit(replica) };
     requests.set(client, request);
 

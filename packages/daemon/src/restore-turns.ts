@@ -9,7 +9,6 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
-  hasSettled,
   isInLine,
   isOwnTurn,
   type Outstanding,
@@ -17,6 +16,7 @@ import {
   type PendingSwitch,
   placeOf,
   type Restored,
+  settlingStep,
   TURN_LIMITS,
 } from "@patina/backup";
 import { AppError, isUpFor } from "@patina/base";
@@ -44,6 +44,7 @@ const NOTE_VALID_MS = 2 * TURN_LIMITS.settleMs;
 const noteSchema = z.object({
   generation: z.number(),
   atMs: z.number(),
+  inTurns: z.boolean(),
   running: z.array(z.string()),
   /** The live leases of the old database, as worker and name. The restored database may lack them. */
   leases: z.array(z.tuple([z.string(), z.string()])),
@@ -69,6 +70,7 @@ export class RestoreTurns {
   isServing = false;
   /** Whether this process began by settling. */
   hasSwitched = false;
+  isAwaitingPeers = false;
   /** While the agent is settling, the monotonic time from which its replica counts as stale. */
   settlingSinceMs: number | undefined;
   readonly #parts: Replication;
@@ -90,17 +92,18 @@ export class RestoreTurns {
   start(surroundings: Surroundings, restored: Restored | undefined): void {
     this.#surroundings = surroundings;
     const { generation } = this.#parts.database.cluster;
-    const { running = [], atMs = 0 } = restored?.opened ?? {};
+    const { running = [], inTurns = false, atMs = 0 } = restored?.opened ?? {};
     const isRecent = (sinceMs: number): boolean => systemNow().wallMs - sinceMs < NOTE_VALID_MS;
     let note = this.#readNote();
     if (note !== undefined && note.generation > generation) return; // It has started without the store.
     if (note?.generation !== generation || !isRecent(note.atMs)) {
       // An agent that was down at the commit has left no note, but may start while the others are taking turns.
       if (running.length === 0 || !isRecent(atMs)) return this.#removeNote();
-      note = this.#writeNote(generation, running);
+      note = this.#writeNote({ generation, running, inTurns });
     }
     this.#expect(note.running);
     this.hasSwitched = true;
+    this.isAwaitingPeers = note.inTurns && !surroundings.isRouter;
     this.settlingSinceMs = monotonicMs() - INITIAL_AGE_MS;
     void this.#settle(note);
   }
@@ -153,7 +156,7 @@ export class RestoreTurns {
     const turn = { pending, isDownloading: inTurns, freshness: this.freshness };
     this.#turn = turn;
     this.#expect(running);
-    this.#writeNote(generation, running);
+    this.#writeNote(pending);
     if (!inTurns) return;
 
     const { ahead, polled } = placeOf(dataDir.identity.nodeId, running);
@@ -189,7 +192,10 @@ export class RestoreTurns {
         for (const node of this.#caughtUpPeers()) joined.add(node);
         const outstanding = [...seen.values()].some(isInLine) ? "turns" : this.#outstanding(note, joined);
         const { elapsedMs, unchangedMs } = stopwatch.read(`${outstanding} ${this.isServing}`);
-        if (!hasSettled(outstanding, elapsedMs, unchangedMs)) continue;
+        if (outstanding !== "turns" && outstanding !== "agents") this.isAwaitingPeers = false;
+        const step = settlingStep(outstanding, elapsedMs, unchangedMs);
+        if (step === "skip-missing") for (const node of note.running) joined.add(node);
+        if (step !== "finish") continue;
         this.#surroundings?.log.info({ lastAwaited: outstanding }, "the restored data has settled");
         break;
       }
@@ -225,6 +231,7 @@ export class RestoreTurns {
     const missing = this.#expected;
     for (const node of this.#caughtUpPeers()) missing.delete(node);
     this.settlingSinceMs = undefined;
+    this.isAwaitingPeers = false;
     this.#expected = new Map();
     this.#removeNote();
     const known = new Map(agent.members().map((it) => [it.nodeId, it]));
@@ -252,9 +259,9 @@ export class RestoreTurns {
   }
 
   /** A failure must not keep the agent in a generation that has ended, so it is only logged. */
-  #writeNote(generation: number, running: readonly string[]): Note {
+  #writeNote({ generation, running, inTurns }: Omit<PendingSwitch, "download">): Note {
     const { workers, registrars } = this.#parts.database;
-    const note: Note = { generation, atMs: systemNow().wallMs, running: [...running], leases: [] };
+    const note: Note = { generation, inTurns, atMs: systemNow().wallMs, running: [...running], leases: [] };
     try {
       const names = workers.all();
       for (const worker of [NO_WORKER, ...running.flatMap((node) => names.get(node) ?? [])])
@@ -289,8 +296,8 @@ export class RestoreTurns {
 }
 
 export function awaitingTurnError(): AppError {
-  return new AppError("not-ready", "the cluster is being restored, and this agent has yet to load the restored data", {
-    hint: "Try again in a few seconds. The agent restarts within three minutes.",
+  return new AppError("not-ready", "the cluster is being restored, and its agents are restarting in turns", {
+    hint: "Try again in a few seconds. Writes resume within three minutes.",
   });
 }
 

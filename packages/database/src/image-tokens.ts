@@ -6,6 +6,7 @@
 import type { RowWrite } from "@patina/base";
 import { queryImage } from "./edit-image.js";
 import { commitRows, deletionsWhere, type Editor, withConnection, withDatabase } from "./image-access.js";
+import { recordKindOf } from "./records/registry.js";
 import type { ReplicatedDatabase } from "./replicated-database.js";
 import { decodeKey } from "./rows/row-codec.js";
 import { defaultDatabaseLimits } from "./sqlite/limits.js";
@@ -25,6 +26,13 @@ export function copyTokens(path: string, otherPath: string, ids: ReadonlySet<str
     .filter(({ id }) => ids.has(String(id)) && !existing.has(String(id)))
     .map((values) => ({ table: TOKENS.table, values }));
   if (rows.length > 0) withDatabase(path, (database) => commitRows(database, wallMs, rows), node);
+}
+
+/** Copies the other database's records of revoked hosts, certificates and issuing tokens. */
+export function copyRevocations(path: string, otherPath: string, editor: Editor): void {
+  const ids = queryImage(otherPath, `SELECT id FROM ${TOKENS.rows}`).map(String);
+  const revocations = ids.filter((id) => recordKindOf(TOKENS.table, id)?.restore === "in-any-copy");
+  if (revocations.length > 0) copyTokens(path, otherPath, new Set(revocations), editor);
 }
 
 /** Deletes the tokens with these ids from the image. */

@@ -34,7 +34,7 @@ export {
   keepDroppedRows,
   whyRowsViolateSchema,
 } from "./edit-image.js";
-export { copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.js";
+export { copyRevocations, copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.js";
 export { mergeImages, mergeOrigins } from "./merge-images.js";
 export { prepareNextGeneration } from "./next-generation.js";
 export { carryOverLeases, compareLeases, type LeaseComparison } from "./leased-rows.js";

@@ -21,7 +21,14 @@ import {
   readChain,
   restoreDataDir,
 } from "@patina/checkpoint";
-import { describeImage, generationIn, keepDroppedRows, revokedTokenIdsIn, revokeTokensIn } from "@patina/database";
+import {
+  copyRevocations,
+  describeImage,
+  generationIn,
+  keepDroppedRows,
+  revokedTokenIdsIn,
+  revokeTokensIn,
+} from "@patina/database";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
 import { newNodeId } from "@patina/system";
@@ -159,6 +166,13 @@ async function carryOverRows(
   const revocations = revocationsIn(oldDir, say);
   const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
   revokeTokensIn(newDatabasePath, revocations, writer);
+  try {
+    const oldPath = join(oldDir, DATABASE_FILE);
+    if (generationIn(oldPath) !== undefined)
+      copyRevocations(newDatabasePath, oldPath, { ...writer, node: newNodeId() });
+  } catch (thrown) {
+    say("cannot copy the old database's revocations of hosts and certificates", { reason: messageOf(thrown) });
+  }
   keepOwnRows(oldDir, newDatabasePath, say);
 }
 

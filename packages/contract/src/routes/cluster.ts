@@ -70,7 +70,7 @@ export const clusterRoutes = declare({
         restore: z
           .enum(["downloading", "waiting", "settling"])
           .optional()
-          .describe("Set while this agent is switching to restored data. It refuses writes until it is `settling`."),
+          .describe("Set while this agent is switching to restored data. It may refuse writes meanwhile."),
         certificate_ended: z
           .string()
           .optional()

@@ -34,6 +34,7 @@ import {
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
+import { awaitingTurnError } from "../restore-turns.js";
 import { AuthoritiesWatch } from "./authorities-watch.js";
 import { ExpiryWatch } from "./expiry-watch.js";
 import { JoinTokens } from "./join-tokens.js";
@@ -55,7 +56,7 @@ export interface AccessParts {
   readonly node: NodeId;
   readonly driver: Pick<
     AgentDriver,
-    "database" | "write" | "onEvent" | "blockRevokedMembers" | "wasRejectedAsRevoked" | "members"
+    "database" | "write" | "replica" | "onEvent" | "blockRevokedMembers" | "wasRejectedAsRevoked" | "members"
   >;
   /** This member's certificate, and a way to subscribe to its renewals. Undefined if the cluster uses plaintext. */
   readonly security:
@@ -99,12 +100,16 @@ export class Access implements AccessPort {
       wallMs: () => systemNow().wallMs,
     };
 
-    const commit = async (rows: readonly RowWrite[]): Promise<void> => this.#commit(rows);
+    const commit = async (rows: readonly RowWrite[]): Promise<void> => {
+      if (!driver.replica.may("accept-writes")) throw awaitingTurnError();
+      return this.#commit(rows);
+    };
     const tokenTable = { database: driver.database, rules, commit };
     this.joinTokens = new JoinTokens(tokenTable);
     this.tokens = new Tokens({
       ...tokenTable,
       revocations: this.revocations,
+      commitRevocation: async (rows) => this.#commit(rows),
       host: { id: this.#ownHostId, name: node.slice(0, 8) },
       isJoinToken: (id) => this.joinTokens.list().some((it) => it.id === id),
     });

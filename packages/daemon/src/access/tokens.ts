@@ -36,6 +36,8 @@ const CACHE_FOR_MS = 1000;
 export interface TokensParts {
   readonly database: Pick<ReplicatedDatabase, "read">;
   readonly commit: (rows: readonly RowWrite[]) => Promise<void>;
+  /** Replaces `commit` for revocations, which are accepted even while other writes are refused. */
+  readonly commitRevocation?: TokensParts["commit"];
   readonly rules: TokenRules;
   readonly revocations: Revocations;
   readonly isJoinToken: (id: string) => boolean;
@@ -117,7 +119,8 @@ export class Tokens implements TokensPort {
       return revokedTokens.filter((it) => it.id !== id);
     }
     // Only delete this token. No revocation is recorded, so the tokens that it has issued stay valid.
-    await this.#parts.commit(tokenDeletions(this.#parts.database, token));
+    const { database, commit, commitRevocation = commit } = this.#parts;
+    await commitRevocation(tokenDeletions(database, token));
     return [];
   }
 
@@ -140,7 +143,7 @@ export class Tokens implements TokensPort {
    * id, not a bare token id. The tokens in `kept` stay valid: they are transferred to the caller as their new issuer.
    */
   async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
-    const { database, revocations, commit, rules, host } = this.#parts;
+    const { database, revocations, commit, commitRevocation = commit, rules, host } = this.#parts;
     const keepRequests = new Map(kept.map((it) => [it.id, it]));
     const isToBeKept = (token: StoredToken): boolean => {
       const isRevokedItself = credentialIdOf(token.id) === id;
@@ -157,7 +160,7 @@ export class Tokens implements TokensPort {
     );
     // Use one transaction, because an agent that saw the revocation without the transfers would reject the kept tokens.
     // Also delete the revoked tokens' rows, because agents of earlier releases ignore revocation records.
-    await commit([
+    await commitRevocation([
       ...transferRows,
       ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),
       ...revokedTokens.flatMap((token) => tokenDeletions(database, token)),

@@ -35,7 +35,7 @@ export function watchFindings(
   { gossip, api }: AddressConfig,
   driver: Pick<
     AgentDriver,
-    "wasLastDialAccepted" | "agent" | "members" | "membership" | "replica" | "slowdown" | "database"
+    "wasLastDialAccepted" | "turns" | "agent" | "members" | "membership" | "replica" | "slowdown" | "database"
   >,
   checkpoints: CheckpointMonitors | undefined,
   log: ReportedFindingsOptions["log"],

@@ -27,7 +27,7 @@ export const TURN_LIMITS = {
 } as const;
 
 /** `absent` covers an agent that is restarting, dead or unreachable. One that is `unaware` has yet to read the record. */
-export type PeerProgress = "unaware" | "downloading" | "waiting" | "absent" | "switched";
+export type PeerProgress = "unaware" | "downloading" | "waiting" | "absent" | "switched" | "settled";
 
 export interface Place {
   /** The agents that switch before this one, in order. */
@@ -62,7 +62,8 @@ export function isOwnTurn({ ahead, elapsedMs, unchangedMs, isDownloading }: Wait
   const { downloadMs, turnMs, reconnectMs } = TURN_LIMITS;
   if (elapsedMs >= downloadMs + ahead.length * turnMs) return true;
   if (isDownloading && elapsedMs < downloadMs) return false;
-  if (ahead.length === 0) return true;
+  // A settled agent shows that the turns are over, and that this agent has missed them.
+  if (ahead.length === 0 || ahead.includes("settled")) return true;
   if (ahead.some(isInLine)) return false;
   // If the agent just ahead is back, it has normally given up on any missing one before it.
   const hasWaitedForAll = ahead.every((it) => it === "switched") || elapsedMs >= turnMs;

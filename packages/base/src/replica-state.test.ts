@@ -101,6 +101,14 @@ test("a lone survivor stays ready, serves, signs and backs up, but claims nothin
   ]);
 });
 
+test("during a restore, both generations stay ready, but only the old one publishes or calls an app absent", () => {
+  const waiting = replicaStateOf({ ...CURRENT_REPLICA, isAwaitingTurn: () => true });
+  const settling = replicaStateOf({ ...CURRENT_REPLICA, isSettling: () => true, staleSinceMs: () => 0 });
+  const actions = ["be-ready", "publish", "report-empty", "accept-rows", "expire-leases", "back-up"] as const;
+  expect(actions.filter((action) => waiting.may(action))).toEqual(["be-ready", "publish", "report-empty"]);
+  expect(actions.filter((action) => settling.may(action))).toEqual(["be-ready", "accept-rows", "expire-leases"]);
+});
+
 test("the questions of a lookup never go through the members, even during a fault", () => {
   const costly = (): boolean => expect.unreachable("the members were read");
   const faults = { isStuck: () => true, refusesWrites: () => true };

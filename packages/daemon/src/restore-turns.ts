@@ -5,7 +5,7 @@
  * Two generations cannot gossip, so each would take the other for dead. Meanwhile, this class therefore corrects the
  * members and the freshness that the rest of the agent sees, and polls a few peers on their gossip ports.
  */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
@@ -26,7 +26,7 @@ import { NO_WORKER } from "@patina/endpoints";
 import type { Member } from "@patina/membership";
 import { type Agent, type AgentEvent, memberOf } from "@patina/replication";
 import type { Credentials } from "@patina/security";
-import { monotonicMs, systemNow, writeDurably } from "@patina/system";
+import { monotonicMs, removeDurably, systemNow, writeDurably } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { askProgress } from "./io/generation-question.js";
@@ -68,7 +68,7 @@ interface Surroundings {
 export class RestoreTurns {
   /** Set once the API is open, and the next agent may therefore stop. */
   isServing = false;
-  /** Whether this process began by settling. */
+  /** Whether this process has started as part of the turns, and so need not catch up with a peer first. */
   hasSwitched = false;
   isAwaitingPeers = false;
   /** While the agent is settling, the monotonic time from which its replica counts as stale. */
@@ -102,8 +102,8 @@ export class RestoreTurns {
       note = this.#writeNote({ generation, running, inTurns });
     }
     this.#expect(note.running);
-    this.hasSwitched = true;
-    this.isAwaitingPeers = note.inTurns && !surroundings.isRouter;
+    this.hasSwitched = note.running.includes(this.#parts.dataDir.identity.nodeId);
+    this.isAwaitingPeers = this.hasSwitched && note.inTurns && !surroundings.isRouter;
     this.settlingSinceMs = monotonicMs() - INITIAL_AGE_MS;
     void this.#settle(note);
   }
@@ -138,13 +138,13 @@ export class RestoreTurns {
   }
 
   /** Responds to a peer's poll. The peer's `generation` is only a reason to look, because the store alone decides. */
-  answerPoll(generation: number): string | undefined {
+  answerPoll(generation: number): string {
     const known = this.#turn?.pending.generation ?? this.#parts.database.cluster.generation;
     if (generation > known && monotonicMs() - this.#promptedMs >= PROMPT_EVERY_MS) {
       this.#promptedMs = monotonicMs();
       this.#surroundings?.checkStore().catch(this.#warning("cannot check the object store for a newer generation"));
     }
-    return this.isServing ? this.stage : "starting";
+    return this.isServing ? (this.stage ?? "settled") : "starting";
   }
 
   // Before the restart.
@@ -185,10 +185,15 @@ export class RestoreTurns {
     const stopwatch = new Stopwatch();
     const joined = new Set<string>();
     try {
-      for (; ; await delay(POLL_MS)) {
+      for (let round = 0; ; round++, await delay(POLL_MS)) {
         const unjoined = polled.filter((node) => !joined.has(node));
         const seen = await this.#poll(unjoined, note.generation);
         if (this.#isClosed || this.isAwaitingTurn) return;
+        if (round === 0 && [...seen.values()].includes("settled")) {
+          // The others have finished without this agent, which therefore catches up as after any start.
+          this.hasSwitched = false;
+          for (const node of note.running) joined.add(node);
+        }
         for (const node of this.#caughtUpPeers()) joined.add(node);
         const outstanding = [...seen.values()].some(isInLine) ? "turns" : this.#outstanding(note, joined);
         const { elapsedMs, unchangedMs } = stopwatch.read(`${outstanding} ${this.isServing}`);
@@ -284,7 +289,7 @@ export class RestoreTurns {
 
   #removeNote(): void {
     try {
-      if (existsSync(this.#notePath)) rmSync(this.#notePath);
+      removeDurably(this.#notePath);
     } catch (thrown) {
       this.#warning("cannot delete the progress of the restore")(thrown);
     }

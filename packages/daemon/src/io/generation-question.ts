@@ -61,7 +61,7 @@ export async function askProgress(
   const signal = AbortSignal.timeout(PROGRESS_WITHIN_MS);
   const response = await ask({ address, cluster: restored.name, tls, signal, headers });
   if (response === undefined || response.stage === "starting") return "absent";
-  if (response.generation >= restored.generation) return "switched";
+  if (response.generation >= restored.generation) return response.stage === "settled" ? "settled" : "switched";
   return response.stage === "downloading" || response.stage === "waiting" ? response.stage : "unaware";
 }
 

@@ -1,0 +1,108 @@
+/** What agents serve and refuse while they switch to restored data in turns. */
+import { setTimeout as delay } from "node:timers/promises";
+import { placeOf } from "@patina/backup";
+import { must } from "@patina/base";
+import { API } from "@patina/contract";
+import { Fleet, type Host, outputOf, THREE_HOSTS, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+
+const SAMPLE_MS = 200;
+const APPS = ["at-iad-1", "at-iad-2", "at-iad-3"];
+
+/** The app's result and its machines' health, or `down` if the agent does not respond. */
+async function lookUp(host: Host, app: string): Promise<string> {
+  try {
+    const response = await host.fetch(`/v1/apps/${app}/endpoints`);
+    const { result, endpoints = [] } = (await response.json()) as { result: string; endpoints?: { health: string }[] };
+    return [result, ...endpoints.map(({ health }) => health)].join(" ");
+  } catch {
+    return "down";
+  }
+}
+
+/** Looks the apps up until `work` ends. Returns the distinct results, and the most hosts that were down together. */
+async function lookupsDuring(hosts: readonly Host[], work: Promise<unknown>) {
+  const results = new Set<string>();
+  let downMax = 0;
+  do {
+    const round = await Promise.all(hosts.map(async (host) => Promise.all(APPS.map(async (app) => lookUp(host, app)))));
+    downMax = Math.max(downMax, round.filter((it) => it.includes("down")).length);
+    for (const result of round.flat()) results.add(result);
+  } while (await Promise.race([work.then(() => false), delay(SAMPLE_MS, true)]));
+  return { results: [...results].sort(), downMax };
+}
+
+describe.each([0, 2])("three workers with %i routers", (routers) => {
+  let fleet: Fleet;
+  let checkpoint: string;
+  const rollBack = async (...flags: string[]): Promise<string> =>
+    outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint, ...flags));
+  const untilListed = async (): Promise<unknown> =>
+    until("all services are listed", async () => {
+      const { results } = await lookupsDuring(fleet.hosts(), Promise.resolve());
+      return results.join() === "found passing";
+    });
+
+  beforeAll(async () => {
+    const initFlags = THREE_HOSTS.initFlags.filter((flag) => flag !== "--standalone");
+    fleet = await Fleet.start({
+      ...THREE_HOSTS,
+      ...(routers > 0 && { initFlags, hosts: { global: routers, iad: 3 } }),
+    });
+    checkpoint = (await fleet.client("iad-1").call(API.createCheckpoint)).id;
+    for (const host of fleet.hosts("iad")) host.registrar.add(`at-${host.name}`);
+    await untilListed();
+  });
+  afterAll(async () => fleet.stop());
+
+  test("one agent is down at a time, and services that the checkpoint lacks are never denied", async () => {
+    const { results, downMax } = await lookupsDuring(fleet.hosts(), rollBack());
+    // The last worker has nobody to borrow from, so it cannot know the services until they are written again.
+    expect(results.filter((it) => it !== "unknown")).toEqual(["down", "found passing"]);
+    expect(downMax).toBe(1);
+    await untilListed();
+  });
+
+  test("a waiting agent refuses rows, keeps a revocation, and goes on without a dead agent", async () => {
+    const hosts = fleet.hosts("iad");
+    const nodes = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.getDigest)).node));
+    const inTurn = (turn: number): Host =>
+      must(hosts[nodes.findIndex((node) => placeOf(node, nodes).ahead.length === turn)], "an agent in that turn");
+    const [second, last] = [inTurn(1), inTurn(2)];
+    const rollingBack = rollBack();
+    await until("the last agent waits", async () => (await last.client.call(API.getReadiness)).restore === "waiting");
+    await second.kill();
+    await expect(last.client.transact(["DELETE FROM machines"])).rejects.toMatchObject({ code: "not-ready" });
+    await expect(last.client.call(API.drainHost)).rejects.toMatchObject({ code: "not-ready" });
+    const id = `host:iad/${"ab".repeat(16)}`;
+    await last.client.call(API.revoke, { body: { id } });
+
+    const switched = expect
+      .poll(async () => (await last.client.call(API.getDigest)).cluster.generation, { timeout: 120_000 })
+      .toBe(3);
+    const { results } = await lookupsDuring([last], Promise.resolve(switched));
+    expect(results.filter((it) => it !== "unknown")).toEqual(["down", "found passing"]);
+    await second.start();
+    await rollingBack;
+    await fleet.untilEqual("iad");
+    expect(JSON.stringify(await second.client.call(API.listRevocations))).toContain(id);
+    await untilListed();
+  });
+
+  test("with --at-once, no agent waits, and still no service is denied", async () => {
+    const waits = (): number[] => fleet.hosts("iad").map((host) => host.log().split("awaits its turn").length);
+    const before = waits();
+    const { results } = await lookupsDuring(fleet.hosts(), rollBack("--at-once"));
+    expect(results).not.toContain("absent");
+    expect(waits()).toEqual(before);
+    await untilListed();
+  });
+
+  if (routers > 0)
+    test("the routers take turns too", async () => {
+      const rebuilding = outputOf(fleet.patina("region", "restore", "--global", "--from", "regions"));
+      const { results, downMax } = await lookupsDuring(fleet.hosts(), rebuilding);
+      expect(results).not.toContain("absent");
+      expect(downMax).toBe(1);
+    });
+});

@@ -60,14 +60,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const backupParts = { ...restoreCheck, objects, location: agentStore?.location, watch: liveSecurity };
   const backups = startCheckpoints({ ...options, ...backupParts, database, driver, dataDir, log });
   closing.add(() => backups?.close());
-  const checkStore = async (): Promise<unknown> => backups?.generations.check();
-  const surroundings = {
-    log,
-    isRouter: tier.role === "global",
-    credentials: () => liveSecurity?.credentials,
-    checkStore,
-  };
-  driver.turns.start(surroundings, restoreCheck.restored);
+  driver.turns.start({ log, role: tier.role, security: liveSecurity, backups }, restoreCheck.restored);
   if (backups !== undefined) metrics.addCheckpointMetrics(() => backups.status.measure());
   const node = dataDir.identity.nodeId;
   const access = await Access.open({ config, node, driver, security: liveSecurity, metrics, log });

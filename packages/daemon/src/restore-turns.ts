@@ -9,6 +9,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
+  type CheckpointService,
   isInLine,
   isOwnTurn,
   type Outstanding,
@@ -60,9 +61,9 @@ interface Replication {
 
 interface Surroundings {
   readonly log: Logger;
-  readonly isRouter: boolean;
-  readonly credentials: () => Credentials | undefined;
-  readonly checkStore: () => Promise<unknown>;
+  readonly role: "regional" | "global";
+  readonly security: { readonly credentials: Credentials } | undefined;
+  readonly backups: Pick<CheckpointService, "generations"> | undefined;
 }
 
 export class RestoreTurns {
@@ -103,7 +104,7 @@ export class RestoreTurns {
     }
     this.#expect(note.running);
     this.hasSwitched = note.running.includes(this.#parts.dataDir.identity.nodeId);
-    this.isAwaitingPeers = this.hasSwitched && note.inTurns && !surroundings.isRouter;
+    this.isAwaitingPeers = this.hasSwitched && note.inTurns && surroundings.role === "regional";
     this.settlingSinceMs = monotonicMs() - INITIAL_AGE_MS;
     void this.#settle(note);
   }
@@ -142,7 +143,9 @@ export class RestoreTurns {
     const known = this.#turn?.pending.generation ?? this.#parts.database.cluster.generation;
     if (generation > known && monotonicMs() - this.#promptedMs >= PROMPT_EVERY_MS) {
       this.#promptedMs = monotonicMs();
-      this.#surroundings?.checkStore().catch(this.#warning("cannot check the object store for a newer generation"));
+      this.#surroundings?.backups?.generations
+        .check()
+        .catch(this.#warning("cannot check the object store for a newer generation"));
     }
     return this.isServing ? (this.stage ?? "settled") : "starting";
   }
@@ -220,7 +223,7 @@ export class RestoreTurns {
     const { agent, database, dataDir } = this.#parts;
     const peers = running.filter((node) => node !== dataDir.identity.nodeId);
     if (peers.some((node) => !joined.has(node))) return "agents";
-    if (this.#surroundings?.isRouter === true) return "rows"; // The regions publish their apps again.
+    if (this.#surroundings?.role === "global") return "rows"; // The regions publish their apps again.
     if (leases.length === 0) return "nothing";
     // An agent's report of expiries is partial until each of its stored leases has been renewed or has expired.
     const { lapses } = agent;
@@ -258,7 +261,7 @@ export class RestoreTurns {
     const polls = nodes.map(async (node): Promise<[string, PeerProgress]> => {
       const address = this.#expected.get(node)?.address;
       if (address === undefined) return [node, "absent"];
-      return [node, await askProgress(address, cluster, this.#surroundings?.credentials())];
+      return [node, await askProgress(address, cluster, this.#surroundings?.security?.credentials)];
     });
     return new Map(await Promise.all(polls));
   }

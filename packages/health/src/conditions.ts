@@ -70,7 +70,7 @@ function backupFindings(facts: ClusterFacts): Finding[] {
 }
 
 export function pendingText(cluster: string, restore: Restore): string {
-  return `${restoreText(cluster, restore)}. Its agents restart from that generation's checkpoint within a minute, and save later writes as salvage`;
+  return `${restoreText(cluster, restore)}. Its agents restart from that generation's checkpoint within a few minutes, and save later writes as salvage`;
 }
 
 /** Each restore opens a new generation, which is a numbered period of the cluster's data. */

@@ -32,16 +32,18 @@ async function lookupsDuring(hosts: readonly Host[], work: Promise<unknown>) {
   return { results: [...results].sort(), downMax };
 }
 
-describe.each([0, 2])("three workers with %i routers", (routers) => {
+async function untilListed(fleet: Fleet): Promise<void> {
+  await until("all services are listed", async () => {
+    const { results } = await lookupsDuring(fleet.hosts(), Promise.resolve());
+    return results.join() === "found passing";
+  });
+}
+
+describe.each([0, 1])("three workers with %i routers", (routers) => {
   let fleet: Fleet;
   let checkpoint: string;
   const rollBack = async (...flags: string[]): Promise<string> =>
     outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint, ...flags));
-  const untilListed = async (): Promise<unknown> =>
-    until("all services are listed", async () => {
-      const { results } = await lookupsDuring(fleet.hosts(), Promise.resolve());
-      return results.join() === "found passing";
-    });
 
   beforeAll(async () => {
     const initFlags = THREE_HOSTS.initFlags.filter((flag) => flag !== "--standalone");
@@ -51,7 +53,7 @@ describe.each([0, 2])("three workers with %i routers", (routers) => {
     });
     checkpoint = (await fleet.client("iad-1").call(API.createCheckpoint)).id;
     for (const host of fleet.hosts("iad")) host.registrar.add(`at-${host.name}`);
-    await untilListed();
+    await untilListed(fleet);
   });
   afterAll(async () => fleet.stop());
 
@@ -60,7 +62,7 @@ describe.each([0, 2])("three workers with %i routers", (routers) => {
     // The last worker has nobody to borrow from, so it cannot know the services until they are written again.
     expect(results.filter((it) => it !== "unknown")).toEqual(["down", "found passing"]);
     expect(downMax).toBe(1);
-    await untilListed();
+    await untilListed(fleet);
   });
 
   test("a waiting agent refuses rows, keeps a revocation, and goes on without a dead agent", async () => {
@@ -77,16 +79,18 @@ describe.each([0, 2])("three workers with %i routers", (routers) => {
     const id = `host:iad/${"ab".repeat(16)}`;
     await last.client.call(API.revoke, { body: { id } });
 
-    const switched = expect
-      .poll(async () => (await last.client.call(API.getDigest)).cluster.generation, { timeout: 120_000 })
-      .toBe(3);
-    const { results } = await lookupsDuring([last], Promise.resolve(switched));
+    const untilSwitched = async (): Promise<void> => {
+      await expect
+        .poll(async () => (await last.client.call(API.getDigest)).cluster.generation, { timeout: 120_000 })
+        .toBe(3);
+    };
+    const { results } = await lookupsDuring([last], untilSwitched());
     expect(results.filter((it) => it !== "unknown")).toEqual(["down", "found passing"]);
     await second.start();
     await rollingBack;
     await fleet.untilEqual("iad");
     expect(JSON.stringify(await second.client.call(API.listRevocations))).toContain(id);
-    await untilListed();
+    await untilListed(fleet);
   });
 
   test("with --at-once, no agent waits, and still no service is denied", async () => {
@@ -95,14 +99,18 @@ describe.each([0, 2])("three workers with %i routers", (routers) => {
     const { results } = await lookupsDuring(fleet.hosts(), rollBack("--at-once"));
     expect(results).not.toContain("absent");
     expect(waits()).toEqual(before);
-    await untilListed();
+    await untilListed(fleet);
   });
+});
 
-  if (routers > 0)
-    test("the routers take turns too", async () => {
-      const rebuilding = outputOf(fleet.patina("region", "restore", "--global", "--from", "regions"));
-      const { results, downMax } = await lookupsDuring(fleet.hosts(), rebuilding);
-      expect(results).not.toContain("absent");
-      expect(downMax).toBe(1);
-    });
+test("routers take turns too, and deny no app that the restored index lacks", async () => {
+  await Fleet.with({ hosts: { global: 2, iad: 1 }, machines: 0 }, async (fleet) => {
+    const { id } = await fleet.client("global-1").call(API.createCheckpoint);
+    for (const app of APPS) await fleet.machines.spread(app, 1, fleet.hosts("iad"));
+    await untilListed(fleet);
+    const rollingBack = outputOf(fleet.patina("region", "rollback", "--global", "--to", id));
+    const { results, downMax } = await lookupsDuring(fleet.hosts(), rollingBack);
+    expect(results).not.toContain("absent");
+    expect(downMax).toBe(1);
+  });
 });

@@ -29,9 +29,7 @@ export function switchingLines({ switching }: Pick<RestorePlan, "switching">): s
   const { nodes, inTurns, older } = switching;
   if (nodes.length === 1) return ["warning: lookups and writes fail while the only running agent restarts"];
   if (!inTurns) return ["warning: all agents restart at once, so lookups and writes fail until they are back"];
-  const lines = [
-    "switch the agents in turns: until the last is back, writes are refused, and lookups return the present data",
-  ];
+  const lines = ["switch them in turns: until all are back, writes are refused, and lookups return the present data"];
   const together = Math.ceil(nodes.length / TURN_LIMITS.lineLength);
   if (together > 1)
     lines.push(`warning: up to ${together} agents restart together, so lookups fail for clients that use only those`);

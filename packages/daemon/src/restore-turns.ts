@@ -46,6 +46,7 @@ const noteSchema = z.object({
   generation: z.number(),
   atMs: z.number(),
   inTurns: z.boolean(),
+  keepLeased: z.boolean(),
   running: z.array(z.string()),
   /** The live leases of the old database, as worker and name. The restored database may lack them. */
   leases: z.array(z.tuple([z.string(), z.string()])),
@@ -93,14 +94,14 @@ export class RestoreTurns {
   start(surroundings: Surroundings, restored: Restored | undefined): void {
     this.#surroundings = surroundings;
     const { generation } = this.#parts.database.cluster;
-    const { running = [], inTurns = false, atMs = 0 } = restored?.opened ?? {};
+    const { running = [], inTurns = false, keepLeased = false, atMs = 0 } = restored?.opened ?? {};
     const isRecent = (sinceMs: number): boolean => systemNow().wallMs - sinceMs < NOTE_VALID_MS;
     let note = this.#readNote();
     if (note !== undefined && note.generation > generation) return; // It has started without the store.
     if (note?.generation !== generation || !isRecent(note.atMs)) {
       // An agent that was down at the commit has left no note, but may start while the others are taking turns.
       if (running.length === 0 || !isRecent(atMs)) return this.#removeNote();
-      note = this.#writeNote({ generation, running, inTurns });
+      note = this.#writeNote({ generation, running, inTurns, keepLeased });
     }
     this.#expect(note.running);
     this.hasSwitched = note.running.includes(this.#parts.dataDir.identity.nodeId);
@@ -219,7 +220,7 @@ export class RestoreTurns {
     return responding.map(({ nodeId }) => nodeId).filter((node) => agent.hasCaughtUpWith(node));
   }
 
-  #outstanding({ running, leases }: Note, joined: ReadonlySet<string>): Outstanding {
+  #outstanding({ running, leases, keepLeased }: Note, joined: ReadonlySet<string>): Outstanding {
     const { agent, database, dataDir } = this.#parts;
     const peers = running.filter((node) => node !== dataDir.identity.nodeId);
     if (peers.some((node) => !joined.has(node))) return "agents";
@@ -230,6 +231,8 @@ export class RestoreTurns {
     const isUnrenewed = (node: string): boolean => lapses.asked.has(node) && lapses.completeSinceMs(node) === undefined;
     const isLive = ([worker, name]: Note["leases"][number]): boolean =>
       database.registrars.of(worker).some(({ source, isLapsed }) => source === name && !isLapsed);
+    // Kept rows need no repair. Writes have resumed, and the old generation's lists would hide them.
+    if (keepLeased && leases.every(isLive)) return "nothing";
     return lapses.own.isPartial || peers.some(isUnrenewed) || !leases.every(isLive) ? "leases" : "rows";
   }
 
@@ -267,9 +270,9 @@ export class RestoreTurns {
   }
 
   /** A failure must not keep the agent in a generation that has ended, so it is only logged. */
-  #writeNote({ generation, running, inTurns }: Omit<PendingSwitch, "download">): Note {
+  #writeNote({ generation, running, inTurns, keepLeased }: Omit<PendingSwitch, "download">): Note {
     const { workers, registrars } = this.#parts.database;
-    const note: Note = { generation, inTurns, atMs: systemNow().wallMs, running: [...running], leases: [] };
+    const note: Note = { generation, inTurns, keepLeased, atMs: systemNow().wallMs, running: [...running], leases: [] };
     try {
       const names = workers.all();
       for (const worker of [NO_WORKER, ...running.flatMap((node) => names.get(node) ?? [])])

@@ -27,6 +27,7 @@ export interface PendingSwitch {
   /** The node ids of the agents that were running at the commit. */
   readonly running: readonly string[];
   readonly inTurns: boolean;
+  readonly keepLeased: boolean;
   /** Fetches the generation's initial checkpoint for the next start. */
   readonly download: () => Promise<void>;
 }
@@ -111,12 +112,12 @@ export class GenerationWatch {
     } catch (thrown) {
       onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
     }
-    const { running = [], inTurns = false, manifestId = null } = opened ?? {};
+    const { running = [], inTurns = false, keepLeased = false, manifestId = null } = opened ?? {};
     const download = async (): Promise<void> => {
       if (manifestId === null) return;
       await downloadAhead({ objects, chain: await readChain(objects, cluster.name, manifestId), dataDir: nodeDir });
     };
-    await awaitTurn?.({ generation, running, inTurns, download }).catch(onFailed);
+    await awaitTurn?.({ generation, running, inTurns, keepLeased, download }).catch(onFailed);
     if (this.#isClosed) return;
     onSuperseded(
       new AppError(

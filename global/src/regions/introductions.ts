@@ -43,7 +43,7 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
   const round = (): void => {
     for (const state of regions()) {
       // Skip a region with a fresh heartbeat. Otherwise, pick the URL of one of its agents at random.
-      const api = gradeOf(state, systemNow(), defaultRouterConfig).grade === "fresh" ? undefined : rng.pick(state.apis);
+      const api = isFresh(state) ? undefined : rng.pick(state.apis);
       if (api !== undefined) introduceTo(daemon, state.region, api, "debug");
     }
     notBeforeMs = systemNow().monotonicMs + EVERY_MS;
@@ -58,9 +58,9 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
 }
 
 /**
- * Sends the routers' URLs to each region that ran standalone, until the region appears in the index. Such a region has
- * never sent a heartbeat, so the index lacks its workers' URLs. The operator lists those URLs in the setting
- * `borders.existing_regions`, which is passed as `workersByRegion`.
+ * Sends the routers' URLs to the workers in the setting `borders.existing_regions`, which is passed as
+ * `workersByRegion`, while their region sends no heartbeats. The index has no URLs for a region that ran standalone
+ * until now, and only those of the lost hosts for a region that was restored on new ones.
  */
 export function introduceToExistingRegions(
   daemon: Daemon,
@@ -75,12 +75,19 @@ export function introduceToExistingRegions(
   const rng = new Rng(newSeed());
   const round = (): void => {
     for (const [region, apis] of regions) {
-      if (index.regions.has(region) || !permissions.mayPublish(region)) continue;
-      for (const api of rng.shuffle(apis).slice(0, WORKERS_CALLED_MAX)) introduceTo(daemon, region, api, "warn");
+      const state = index.regions.get(region);
+      if (isFresh(state) || !permissions.mayPublish(region)) continue;
+      // The silence of a region in the index is already reported as a finding.
+      const level = state === undefined ? "warn" : "debug";
+      for (const api of rng.shuffle(apis).slice(0, WORKERS_CALLED_MAX)) introduceTo(daemon, region, api, level);
     }
   };
   round();
   daemon.onStop(everySeconds(EVERY_MS / 1000, round));
+}
+
+function isFresh(state: RegionState | undefined): boolean {
+  return gradeOf(state, systemNow(), defaultRouterConfig).grade === "fresh";
 }
 
 function introduceTo(daemon: Daemon, region: string, api: string, failureLogLevel: "debug" | "warn"): void {

@@ -15,6 +15,7 @@ export {
 } from "./caller.js";
 export { clusterOfUrl, rememberClusterOfUrl, rememberPeersOf, upgradeToHttps } from "./agent-urls.js";
 export { type AgentDigest, digestsOf, doAllDigestsMatch, waitUntil, waitUntilConsistent } from "./consistency.js";
+export { type Disconnection, persistentDisconnections } from "./contact-check.js";
 export { checkIndex, type IndexCheck, isIndexCorrect, persistentIndexErrors, regionOfEntry } from "./index-check.js";
 export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.js";
 export {

@@ -59,10 +59,7 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   if (flags.ssh !== true) writeSecret(out, `${JSON.stringify(bundle)}\n`);
   fleet.write(nextPlan);
   if (neighbour !== undefined) note(`${address} is trusted again, although ${neighbour.name} was revoked there.`);
-  if (plan.standalone !== nextPlan.standalone)
-    note(
-      "The fleet is no longer standalone. Once all routers have joined, update the workers' join bundles: patina fleet renew --ssh",
-    );
+  if (cluster === GLOBAL_CLUSTER) noteFirstRouter(plan);
 
   const otherBundlesDir = join(dirname(out), "machines");
   const firstHost = hostSeededOnlyBy(machine, nextPlan);
@@ -123,6 +120,13 @@ function noteMissingRouters({ standalone, machines }: FleetPlan): void {
   note(
     "The fleet has no routers yet. Add them and run `patina fleet renew`, or declare a single region with `patina fleet init --standalone`.",
   );
+}
+
+function noteFirstRouter({ standalone, machines }: FleetPlan): void {
+  const hasOnlyWorkers = machines.length > 0 && machines.every(({ cluster }) => cluster !== GLOBAL_CLUSTER);
+  if (standalone !== true && !hasOnlyWorkers) return;
+  const state = standalone === true ? "The fleet is no longer standalone." : "No worker is configured for this router.";
+  note(`${state} Once all routers have joined, update the workers' join bundles: patina fleet renew --ssh`);
 }
 
 function noteStoreOfNewCluster({ checkpoints, own_stores: own, machines }: FleetPlan, cluster: string): void {

@@ -4,13 +4,13 @@
  * scrub, an agent has checked its stored digests against its rows.
  */
 import { printable } from "@patina/base";
-import { agentsDifferingFromMajority, type IndexCheck, isIndexCorrect } from "@patina/operator";
+import { agentsDifferingFromMajority, type Disconnection, type IndexCheck, isIndexCorrect } from "@patina/operator";
 import { pc } from "../colours.js";
 import { renderTable } from "../output.js";
 import { staleIndexHints } from "./ghosts.js";
 import type { ClusterCheck, VerifyFlags } from "./verify-replicas.js";
 
-/** The maximum number of differing buckets in text output. JSON output has all of them. */
+/** The maximum number of differing buckets or disconnections in text output. JSON output has all of them. */
 const SHOWN_MAX = 10;
 const REMEDY =
   "--repair fixes rows that another program changed in the file. Rebuild an agent that still differs: ops/runbooks/lost-node.md";
@@ -88,4 +88,21 @@ export function indexText(index: IndexCheck, flags: VerifyFlags): string {
   const counts = pc.red(`${ghosts.length} ghosts, ${missing.length} missing`);
   const examples = [...ghosts, ...missing].slice(0, 10).map(printable).join(" ");
   return `index: ${counts}: ${examples}\n${staleIndexHints(index, flags).join("")}`;
+}
+
+export function disconnectionsText(disconnections: readonly Disconnection[]): string {
+  if (disconnections.length === 0) return "";
+  const lines = disconnections.slice(0, SHOWN_MAX).map(({ region, agent, reason }) => {
+    const texts = {
+      "no-heartbeat": `the router ${agent} gets no heartbeats from ${region}`,
+      "region-unreachable": `the router ${agent} cannot reach ${region}`,
+      "no-router-known": `the worker ${agent} of ${region} knows no router`,
+      "routers-unreachable": `the worker ${agent} of ${region} cannot reach any router`,
+    };
+    return `  ${printable(texts[reason])}\n`;
+  });
+  if (disconnections.length > SHOWN_MAX) lines.push(`  and ${disconnections.length - SHOWN_MAX} more\n`);
+  const remedy =
+    "If you have added or replaced hosts, run `patina fleet renew --ssh`. Otherwise, check the network between them.";
+  return `${pc.red("regions and routers do not all reach each other:")}\n${lines.join("")}${remedy}\n`;
 }

@@ -1,9 +1,10 @@
 /**
- * Implements `patina verify`, which runs three checks, prints their results, and sets the exit status:
+ * Implements `patina verify`, which runs four checks, prints their results, and sets the exit status:
  *
  * 1. All agents of each cluster hold the same data.
  * 2. The global index, which says which regions run each app, matches the regions.
- * 3. No move of a machine between regions is unfinished.
+ * 3. The regions and the routers reach each other.
+ * 4. No move of a machine between regions is unfinished.
  *
  * With `--region`, only the first check runs. Replication takes time, so a check reports only what persists for
  * `--within` seconds.
@@ -11,12 +12,14 @@
 import { EXIT, messageOf } from "@patina/base";
 import {
   agentsOfCluster,
+  type Disconnection,
   findAgent,
   type Fleet,
   type IndexCheck,
   isIndexCorrect,
   isUnreachable,
   type MovesFound,
+  persistentDisconnections,
   persistentIndexErrors,
   persistentOpenMoves,
   wholeFleetTargets,
@@ -27,7 +30,7 @@ import { movesText } from "./moves-text.js";
 import { loadFleet, parseSecondsOption, withCommon } from "./options.js";
 import { globalOption } from "./region-option.js";
 import { checkReplicas, type ClusterCheck, type VerifyFlags } from "./verify-replicas.js";
-import { indexText, replicaDetails, replicaTable } from "./verify-text.js";
+import { disconnectionsText, indexText, replicaDetails, replicaTable } from "./verify-text.js";
 
 /** The default for `--within`. It exceeds the time for which a region delays removing an app from the index. */
 const SETTLE_S = 8;
@@ -37,7 +40,7 @@ export function addVerify(program: Command): void {
     program
       .command("verify")
       .description(
-        "check that replicas agree, that the index matches the regions, and that no machine move is unfinished",
+        "check that replicas agree, that the routers reach the regions and index their apps, and that no machine move is unfinished",
       ),
   )
     .option("--region <region>", "check only this region's replicas")
@@ -63,19 +66,22 @@ async function verify(options: VerifyFlags): Promise<void> {
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   for (const region of regions) clusters.push(await checkReplicas(region, agentsOfCluster(fleet, region), options));
   let index: IndexCheck | undefined;
+  let disconnections: Disconnection[] | undefined;
   let moves: MovesFound | undefined;
   if (options.region === undefined) {
     clusters.push(await checkReplicas("global", fleet.global, options));
     index = await checkIndex(fleet, options);
+    if (index !== undefined) disconnections = await persistentDisconnections(fleet, options.within * 1000);
     moves = await persistentOpenMoves(fleet, options.within * 1000);
   }
-  print(options.output, { clusters, index, moves }, () => {
+  print(options.output, { clusters, index, disconnections, moves }, () => {
     const sections = [replicaTable(clusters), replicaDetails(clusters)];
     if (index !== undefined) sections.push(indexText(index, options));
+    if (disconnections !== undefined) sections.push(disconnectionsText(disconnections));
     if (moves !== undefined) sections.push(movesText(moves));
     return sections.filter((section) => section !== "").join("\n");
   });
-  process.exitCode = exitStatusOf(clusters, index, moves);
+  process.exitCode = exitStatusOf(clusters, index, moves, disconnections);
 }
 
 /**
@@ -98,6 +104,7 @@ function exitStatusOf(
   clusters: readonly ClusterCheck[],
   index: IndexCheck | undefined,
   moves: MovesFound | undefined,
+  disconnections: readonly Disconnection[] = [],
 ): number {
   if (clusters.some(({ differences }) => differences !== undefined)) return EXIT.findings;
   if (index !== undefined && !isIndexCorrect(index)) return EXIT.findings;
@@ -110,5 +117,6 @@ function exitStatusOf(
   // Nothing wrong was found, so a cluster that is not `equal` has an agent that did not respond.
   if (clusters.some(({ equal }) => !equal)) return EXIT.unreachable;
   if (scrubs.some(({ error }) => error !== undefined)) return EXIT.unreachable;
+  if (disconnections.length > 0) return EXIT.findings;
   return EXIT.ok;
 }

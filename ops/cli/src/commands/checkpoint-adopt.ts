@@ -5,9 +5,11 @@
  * overwrite them by mistake. If an operator loses both the hosts and the CA of `iad`, and sets it up again, the new
  * `iad` looks like such a stranger. This command records its new CA as the owner.
  */
-import { AppError } from "@patina/base";
-import { claimStore } from "@patina/checkpoint";
+import { join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import { claimStore, listCheckpoints } from "@patina/checkpoint";
 import { openStore, PLAINTEXT } from "@patina/backup";
+import { shellWord } from "@patina/health";
 import { type Command, Option } from "commander";
 import { readCaFingerprints } from "../contexts/claimant.js";
 import { withSavedSecrets } from "../contexts/directory-store.js";
@@ -45,9 +47,45 @@ async function adopt(
     });
   }
   const objects = await openStore({ ...(await withSavedSecrets(url, { keyFile })), cluster });
+  // This comes first, so that an interruption cannot leave a fleet that owns the checkpoints and prunes them.
+  if (ca !== undefined && (await listCheckpoints(objects, cluster)).length > 0)
+    await suspendDefaultRetention(cluster, ca).catch((thrown: unknown) => warnOfPruning(messageOf(thrown)));
   const overridesFormerOwner = true;
   await claimStore(objects, cluster, newOwner, overridesFormerOwner);
   note(
     `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. Make sure that no agent of the former fleet still uses them.`,
+  );
+}
+
+/**
+ * Turns pruning off in the fleet directory that has this CA, unless the operator has chosen a retention. The former
+ * fleet may have kept every checkpoint, and the default policy would delete most of them.
+ */
+async function suspendDefaultRetention(cluster: string, caFile: string): Promise<void> {
+  // This large package is loaded on demand, because most commands do not need it.
+  const { FleetDir } = await import("@patina/provisioning");
+  const { PATINA_FLEET_DIR = "patina-fleet" } = process.env;
+  const adopted = readCaFingerprints(caFile);
+  // A fleet directory has the CA as authorities/CLUSTER/ca.crt and as operator/CLUSTER.ca.crt.
+  const fleet = [join(caFile, "../../.."), join(caFile, "../.."), PATINA_FLEET_DIR]
+    .map((dir) => new FleetDir(dir))
+    .find((it) => readCaFingerprints(join(it.authorityDir(cluster), "ca.crt")).some((ca) => adopted.includes(ca)));
+  if (fleet === undefined) return warnOfPruning("no fleet directory with this CA was found");
+  const plan = fleet.read();
+  if (plan.retention !== undefined) return;
+  fleet.write({ ...plan, retention: "none" });
+  const dir = shellWord(fleet.dir);
+  note(
+    `The fleet now keeps all checkpoints. To prune them again, run \`patina fleet init --retention standard --dir ${dir}\`, and renew the join bundles.`,
+  );
+  if (plan.machines.length > 0)
+    note(
+      `warning: the existing join bundles still prune. Replace them before their agents start: \`patina fleet renew --ssh --dir ${dir}\`.`,
+    );
+}
+
+function warnOfPruning(reason: string): void {
+  note(
+    `warning: pruning was not turned off: ${reason}. To keep all checkpoints, run \`patina fleet init --retention none\` before you add hosts.`,
   );
 }

@@ -37,6 +37,7 @@ export function noteNextSteps(fleet: FleetDir, plan: FleetPlan, flags: Flags): v
       `The checkpoint store has not been tested. To test it, run \`patina checkpoint doctor ${shellWord(checkpoints)}\` on a host that has access to it.`,
     );
   }
+  remindToBackUpSettings();
   if (regions.length === 0) return note(`${dir} is updated. Hosts get the new settings from \`patina fleet renew\`.`);
   note(
     `${dir} holds the CAs of the global tier and of ${regions.join(", ")}. Back it up, because you cannot add hosts without it.`,
@@ -51,6 +52,10 @@ export function noteNextSteps(fleet: FleetDir, plan: FleetPlan, flags: Flags): v
   const cluster = standalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
   note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
   note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
+}
+
+export function remindToBackUpSettings(): void {
+  note("Keep the output of `patina fleet settings` away from this workstation, so that you can rebuild the fleet.");
 }
 
 /** Recommends a store for each new region, while that takes no move. */

@@ -16,6 +16,7 @@ import {
 import type { Command } from "commander";
 import { note } from "../output.js";
 import { withDir } from "./dir-option.js";
+import { remindToBackUpSettings } from "./fleet-init-notes.js";
 import { isSameKey, type KeyRequest, obtainKey } from "./fleet-key-request.js";
 import { chooseKeyForMove, type MoveProgress } from "./fleet-move-key.js";
 import { assertUnsharedKey, type KeyFlags, remindToBackUpKey, requestOf, withKeyOptions } from "./fleet-store-key.js";
@@ -81,6 +82,7 @@ async function setStore(url: string | undefined, flags: OwnStoreFlags & { readon
   fleet.adoptOwnStore(cluster, store);
   note(`The store of ${cluster} is ${store}. To test it, run \`patina checkpoint doctor ${where}\`.`);
   remindToBackUpKey(secrets);
+  remindToBackUpSettings();
   if (hasHosts && own === undefined) forgetAbandonedSharedStore(fleet);
   if (hasHosts) note(`Its hosts get the change from \`patina fleet renew ${where} --ssh\`.`);
 }

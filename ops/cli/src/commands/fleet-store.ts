@@ -30,6 +30,7 @@ import {
   prepareOwnStoreForMove,
   withOwnStoreOptions,
 } from "./fleet-own-store.js";
+import { remindToBackUpSettings } from "./fleet-init-notes.js";
 import { prepareKeyForMove, remindToBackUpKey } from "./fleet-store-key.js";
 import { assertNoneCompromised } from "./revoked-neighbour.js";
 
@@ -135,6 +136,7 @@ async function moveStore(dir: FleetDir, fleet: Fleet, url: string, flags: MoveFl
   note(pc.dim("switching the agents"));
   reportSwitch(store, cluster, await switchAgents(fleet, to, cluster));
   if (to.ring !== undefined) remindToBackUpKey(cluster === undefined ? dir : dir.secretsOf(cluster));
+  remindToBackUpSettings();
   // A repeated run no longer knows which store the cluster has left.
   if (cluster !== undefined && (isAlreadyCopied || plan.own_stores?.[cluster] === undefined))
     leaveSharedStore(dir, cluster);

@@ -18,6 +18,7 @@ import { init } from "./fleet-init.js";
 import { addKeyCommands } from "./fleet-keys.js";
 import { addSetStore } from "./fleet-own-store.js";
 import { removeHost } from "./fleet-remove.js";
+import { printSettings } from "./fleet-settings.js";
 import { withKeyOptions } from "./fleet-store-key.js";
 import { addMoveStore } from "./fleet-store.js";
 import { announceJoinToken } from "./join-token-record.js";
@@ -34,6 +35,13 @@ export function addFleet(program: Command): void {
   defineToken(fleet);
   defineRemove(fleet);
   subcommand(fleet, "list", "list the hosts in the fleet directory").addOption(outputOption()).action(list);
+  subcommand(
+    fleet,
+    "settings",
+    "print the commands that recreate the fleet's settings, without secrets, for your backup",
+  )
+    .addOption(outputOption())
+    .action(printSettings);
   addKeyCommands(fleet);
   addSetStore(fleet);
   addMoveStore(fleet);
@@ -59,7 +67,7 @@ function defineInit(fleet: Command): void {
     .addOption(
       new Option(
         "--retention <policy>",
-        "the policy by which agents delete old checkpoints, or `none` to never delete any (default: standard)",
+        "the policy by which agents delete old checkpoints, or `none` to never delete any (default: standard, or none in a rebuilt fleet)",
       ).choices(["none", ...Object.keys(RETENTION_POLICIES)]),
     )
     .option("--standalone", "run the fleet as a single region without routers")

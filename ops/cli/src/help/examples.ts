@@ -69,6 +69,7 @@ patina fleet add iad-1 --region iad --address iad-1.internal --ssh
 patina fleet add global-1 --global --address global-1.internal
 patina fleet token --region iad --expires 30d
 patina fleet list
+patina fleet settings
 patina fleet renew --ssh
 patina fleet renew --global
 patina fleet rotate --region iad

@@ -1,10 +1,21 @@
 /** The settings of `patina fleet init`, and a standalone fleet's growth, as they reach the hosts' files. No agent starts. */
-import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import {
+  appendFileSync,
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FleetDir, readEnvironmentFile } from "@patina/provisioning";
 import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { runInShell } from "../testing/workstation.js";
 
 const SECRET = 'a$b"c\\d #e';
 
@@ -147,3 +158,29 @@ test.each([
     });
   },
 );
+
+test("the printed settings rebuild a fleet directory, and contain no secret", async () => {
+  const store = (prefix: string): string => `s3://backups/${prefix}?endpoint=http://127.0.0.1:1&region=a`;
+  const catalog = "http://user:hidden@127.0.0.1:1";
+  const flags = "--encrypt --retention short --dns [::1]:53 --env SECRET --location fra=50,-8.6 --register";
+  await outputOf(
+    patina(`fleet init iad fra --checkpoints ${store("shared")} ${flags}`, `--consul-catalog ${catalog} --consul`),
+  );
+  writeFileSync(join(dir, "fra.env"), "AWS_ACCESS_KEY_ID=hidden\nAWS_SECRET_ACCESS_KEY=hidden\n");
+  await outputOf(patina(`fleet set-store ${store("fra")} --region fra --credentials`, join(dir, "fra.env")));
+  await outputOf(patina(`fleet set-store ${store("global")} --global --sign`));
+  const script = await outputOf(patina("fleet settings"));
+  expect(script).not.toMatch(/hidden|a\$b/);
+
+  for (const [, copy = "", original = ""] of script.matchAll(/Needs (\S+), a copy of .* (\S+)\.$/gm))
+    copyFileSync(join(dir, "fleet", original), join(dir, copy));
+  const [lost, rebuilt] = [new FleetDir(join(dir, "fleet")), new FleetDir(join(dir, "rebuilt"))];
+  const env = { PATINA_FLEET_DIR: rebuilt.dir, SECRET };
+  expect([(await runInShell(dir, script, env)).stderr, rebuilt.isNew]).toEqual([
+    expect.stringContaining("URL_1"),
+    true,
+  ]);
+  await outputOf(runInShell(dir, script, { ...env, REGISTER_URL_1: catalog }));
+  expect(rebuilt.read()).toEqual(lost.read());
+  for (const cluster of ["iad", "fra", "global"]) expect(rebuilt.storeOf(cluster)).toEqual(lost.storeOf(cluster));
+});

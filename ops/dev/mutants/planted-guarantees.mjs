@@ -1,6 +1,20 @@
 /** Planted bugs for the guarantees that no other list covers: ops/guide/reference/evidence.md. */
 export const PLANTED_GUARANTEES = [
   {
+    name: "verify passes although a region and the routers do not reach each other",
+    file: "ops/cli/src/commands/verify.ts",
+    from: "disconnections.length > 0",
+    to: "disconnections.length < 0",
+    test: "ops/e2e/src/recovery/lost-everything.slow.test.ts",
+  },
+  {
+    name: "a rebuilt fleet prunes the checkpoints that it has adopted",
+    file: "ops/cli/src/commands/checkpoint-adopt.ts",
+    from: 'fleet.write({ ...plan, retention: "none" });',
+    to: "fleet.write(plan);",
+    test: "ops/e2e/src/recovery/lost-everything.slow.test.ts",
+  },
+  {
     name: "tokens: the default token goes to every discovered cluster",
     file: "ops/cli/src/contexts/token-cluster.ts",
     from: "limitDefaultToken(candidates.slice(0, 1));",

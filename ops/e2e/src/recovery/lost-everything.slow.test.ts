@@ -1,11 +1,13 @@
-/** Runs the runbook for a fleet of which only the encrypted store and a copy of its key are left. */
-import { copyFileSync, rmSync } from "node:fs";
+/** Runs the runbook for a fleet of which only the encrypted store, its key and the printed settings are left. */
+import { copyFileSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { EXIT } from "@patina/base";
 import { outputOf, Runbook } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
 import { directoryOf, takeBase } from "../testing/stores.js";
+import { besideDirectory, listPorts, runInShell } from "../testing/workstation.js";
 
 test("lost-everything", async () => {
   const fleet = await startQuietFleet({ iad: 0 });
@@ -13,32 +15,37 @@ test("lost-everything", async () => {
   await outputOf(fleet.patina("fleet", "init", "--region", "iad", "--encrypt"));
   const [router, worker] = [await fleet.add("global"), await fleet.add("iad")];
   await put(worker, ["a"]);
+  await untilConsistent(fleet);
   const token = await fleet.token("iad", "read");
   const ids = [await takeBase(router), await takeBase(worker)];
-  const values = {
-    STORE: fleet.checkpoints,
-    KEY: join(fleet.dir, "kept.json"),
-    REGION: "iad",
-    FLEET_DIR: directoryOf(fleet),
-  };
-  copyFileSync(join(values.FLEET_DIR, "checkpoint-key.json"), values.KEY);
+  const KEY = join(fleet.dir, "checkpoint-key.json");
+  copyFileSync(join(directoryOf(fleet), "checkpoint-key.json"), KEY);
+  const patina = besideDirectory(fleet);
+  const page = new Runbook("lost-everything", patina);
+  await outputOf(runInShell(fleet.dir, `${page.take("patina fleet settings")} >fleet-settings.sh`, fleet.env));
 
   for (const host of fleet.hosts()) await fleet.remove(host, "kill");
-  for (const lost of [values.FLEET_DIR, join(fleet.dir, "home")]) rmSync(lost, { recursive: true, force: true });
+  for (const lost of [directoryOf(fleet), join(fleet.dir, "home")]) rmSync(lost, { recursive: true, force: true });
 
-  const page = new Runbook("lost-everything", fleet.patina);
-  const listed = await page.next("checkpoint list", values);
-  for (const id of ids) expect(listed).toContain(id);
-  await page.next("fleet init", values);
-  for (const cluster of ["global", "iad"])
-    await page.next("checkpoint adopt", { ...values, CA: join(fleet.authority(cluster), "ca.crt") });
-  await page.next("region restore --global", values);
-  await page.next("region restore --region", values);
+  await outputOf(runInShell(fleet.dir, page.take("sh -e"), fleet.env));
+  for (const [at, CLUSTER] of ["global", "iad"].entries()) {
+    const steps = new Runbook("lost-everything#Steps", patina);
+    const values = { CLUSTER, KEY, STORE: fleet.checkpoints, CA: join(fleet.authority(CLUSTER), "ca.crt") };
+    steps.take("sh -e");
+    expect(await steps.next("checkpoint list", values)).toContain(ids[at]);
+    for (const command of ["checkpoint adopt", "region restore"]) await steps.next(command, values);
+  }
+  const { api, config } = await fleet.add("iad");
+  expect(readFileSync(config, "utf8")).toContain('retention = "none"');
   await fleet.add("global");
-  const { api } = await fleet.add("iad");
-  await outputOf(fleet.provision("list")); // The hosts' ports are not the usual ones.
-  await page.next("verify", values);
-  expect(page.left).toEqual([]);
+  await listPorts(fleet);
+  expect(await patina("verify", "--within", "0")).toMatchObject({
+    status: EXIT.findings,
+    stdout: expect.stringMatching(/exactly what[^]*iad-2 of iad knows no router[^]*fleet renew/),
+  });
+  await fleet.renew();
+  page.skipTo("patina verify");
+  await page.next("verify");
   await expectRows(fleet, ["a"]);
   expect(
     (await fetch(`${api.replace("https", "http")}/v1/members`, { headers: { authorization: `Bearer ${token}` } }))

@@ -1,4 +1,7 @@
-/** Follows the runbooks as printed, on the default fleet with a real S3 server. The rows and the observer judge each one. */
+/**
+ * Follows the runbooks as printed, on the fleets of First steps with a real S3 server. The rows, the observer and a
+ * final request judge each one. The runbooks that replace hosts are in `runbooks-new-hosts.proof.test.ts`.
+ */
 import { cpSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { must } from "@patina/base";
@@ -12,17 +15,29 @@ import {
   readChain,
   readManifest,
 } from "@patina/checkpoint";
-import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
-import { type Finding, Fleet, type Host, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
+import { type FaultProxy, startFaultProxy, startMinioServer } from "@patina/checkpoint/testing";
+import {
+  Fleet,
+  type FleetOptions,
+  type Host,
+  Observer,
+  outputOf,
+  Runbook,
+  runPatina,
+  THREE_HOSTS,
+  TWO_REGIONS,
+  until,
+} from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test, type TestContext } from "vitest";
+import { followRunbook, longest } from "../testing/observed-runbook.js";
+import { expectRequestsServed } from "../testing/recovered.js";
 import { expectRows, generationAt, machinesAt, untilCheckpointed } from "../testing/restores.js";
 
+const NEEDS = needs("minio", "mcli", "haproxy");
 const IAD = { REGION: "iad" };
 const FRA = { REGION: "fra" };
-const FIRST_ANSWERS_S = 3;
-/** A region is lost after ten seconds. Restarted agents answer during a part of them, while they catch up. */
-const LOST_IF_SILENT_S = 5;
 const NOTICED_WITHIN_MS = 60_000;
+const SOON = { timeout: NOTICED_WITHIN_MS, interval: 500 };
 /** Few large rows fill an object of 8 MB. A new base shares it, unless the agent's own writes touch one of its pages meanwhile. */
 const BALLAST = { rows: 60, bytes: 400_000, atOnce: 10 };
 const NO_BALLAST = "DELETE FROM machines WHERE app = 'large'";
@@ -31,61 +46,7 @@ let fleet: Fleet;
 let proxy: FaultProxy;
 let objects: ObjectStore;
 
-interface Allowed {
-  /** The beginning of the names of hosts whose agents stop, and give no answer meanwhile. */
-  readonly stopping?: string;
-  /** The same for workers whose machines may be left out for a while. No answer may ever have a dead machine. */
-  readonly unlisted?: string;
-  /** A worker that the other members do not answer. It takes its own region for lost, and prefers the other one. */
-  readonly shunned?: Host;
-}
-
-/** Opens the runbook that the test is named after, and starts the observer. */
-async function follow({ task: { name }, annotate }: TestContext) {
-  const observer = await Observer.start(fleet);
-  onTestFinished(async () => void (await observer.stop()));
-  const page = new Runbook(name, fleet.patina);
-  const judge = async ({ stopping = "none", unlisted = "none", shunned }: Allowed): Promise<void> => {
-    expect(page.left).toEqual([]);
-    for (const region of ["iad", "fra"]) await expectRows(fleet, region);
-    await observer.untilRight();
-    const { findings: all } = await observer.stop();
-    const findings = stopping === "global" ? all.filter((it) => !isOfRoutersRestart(it)) : all;
-    const atRouters = all.filter(({ host }) => host.startsWith("global"));
-    await annotate(`${name}: routers ${longest(atRouters)}; any host ${longest(all)}`);
-    const excusedAt = (host: string): string[] =>
-      fleet.machines.lives().flatMap(({ machine: { id, worker } }) => {
-        const isLost = wasLost(worker.cluster, all) || (host === shunned?.name && worker.cluster === shunned.cluster);
-        return isLost || worker.name.startsWith(unlisted) ? [id] : [];
-      });
-    expect(
-      findings.filter(
-        ({ host, dead, missing }) => dead.length > 0 || missing.some((id) => !excusedAt(host).includes(id)),
-      ),
-    ).toEqual([]);
-    expect(findings.filter(({ host, silentSeconds }) => silentSeconds > 0 && !host.startsWith(stopping))).toEqual([]);
-  };
-  return { page, judge };
-}
-
-/**
- * While no router runs, a worker's placement has only its own region. A router that has just started has no last known machines for a
- * region whose first answer is late.
- */
-function isOfRoutersRestart({ host, dead, wrongSeconds, interface: asked }: Finding): boolean {
-  return dead.length === 0 && (host.startsWith("global") ? wrongSeconds <= FIRST_ANSWERS_S : asked === "placement");
-}
-
-function wasLost(region: string, findings: readonly Finding[]): boolean {
-  const silent = findings.filter(({ silentSeconds }) => silentSeconds >= LOST_IF_SILENT_S).map(({ host }) => host);
-  return fleet.hosts(region).every(({ name }) => silent.includes(name));
-}
-
-function longest(findings: readonly Finding[]): string {
-  const most = (key: "wrongSeconds" | "silentSeconds"): string =>
-    Math.max(0, ...findings.map((it) => it[key])).toFixed(0);
-  return `${most("wrongSeconds")} s wrong, ${most("silentSeconds")} s silent`;
-}
+const follow = async (context: TestContext) => followRunbook(fleet, context);
 
 async function latestBase(cluster: string): Promise<Manifest> {
   return must((await readChain(objects, cluster, "latest"))[0], "a base");
@@ -104,34 +65,30 @@ async function emptyStore(cluster: string): Promise<void> {
   for (const { key } of await objects.list(`v1/${cluster}/`)) await objects.delete(key);
 }
 
-describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
+async function expectNoWarnings(): Promise<void> {
+  const warnings = async (): Promise<string[]> =>
+    (await Promise.all(fleet.hosts().map(async (host) => host.readiness()))).flatMap((it) => it.warnings ?? []);
+  // As lost-bucket.md says, an agent that has looked into the empty store reports that for ten minutes.
+  const others = async (): Promise<string[]> => (await warnings()).filter((it) => !it.endsWith("lost-bucket.md)"));
+  await expect.poll(others, { timeout: NOTICED_WITHIN_MS }).toEqual([]);
+}
+
+function setUp(options: FleetOptions): void {
   beforeAll(async () => {
-    const ceph = await startCephServer();
-    proxy = await startFaultProxy(ceph.endpoint);
-    objects = openObjectStore(await ceph.newStoreUrl({ endpoint: proxy.endpoint }));
-    return async () => void (await Promise.all([proxy.stop(), ceph.stop()]));
+    const minio = await startMinioServer();
+    proxy = await startFaultProxy(minio.endpoint);
+    objects = openObjectStore(await minio.newStoreUrl({ endpoint: proxy.endpoint }));
+    return async () => void (await Promise.all([proxy.stop(), minio.stop()]));
   });
 
   beforeAll(async () => {
-    fleet = await Fleet.start({ checkpoints: objects.url });
+    fleet = await Fleet.start({ ...options, machines: 32, checkpoints: objects.url });
     return async () => fleet.stop();
   });
+}
 
-  test("a host that may not delete is told so, unless its fleet was made for that", async () => {
-    const dir = ["--dir", join(fleet.dir, "patina-fleet")];
-    const { config, env } = fleet.host("iad-1");
-    proxy.set({ kind: "error", status: 403, code: "AccessDenied" }, { isHit: (method) => method === "DELETE" });
-    onTestFinished(() => proxy.set(undefined));
-    const { status, stdout, stderr } = await runPatina(["check", config], env);
-    expect([status, stdout + stderr]).toEqual([78, expect.stringContaining("--retention none")]);
-    await outputOf(runPatina(["check", config], { ...env, PATINA__CHECKPOINT__RETENTION: "none" }));
-    await outputOf(runPatina(["fleet", "init", "iad", "--retention", "none", ...dir]));
-    const file = join(fleet.dir, "again.machine");
-    await outputOf(
-      runPatina(["fleet", "add", "iad", "iad-1", "--address", fleet.host("iad-1").address, "--out", file, ...dir]),
-    );
-    expect(readFileSync(file, "utf8")).toMatch(/retention = \W+none/);
-  });
+describe("two regions", NEEDS, () => {
+  setUp(TWO_REGIONS);
 
   test("bad-data", async (context) => {
     const { page, judge } = await follow(context);
@@ -197,29 +154,128 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     );
     for (const host of hosts) expect((await host.readiness()).ready).toBe(false);
     proxy.set(undefined);
-    await fleet.startAgents("fra");
+    await Promise.all(fleet.host("fra-1").agents.map(async (agent) => agent.start()));
     await page.next("verify");
     await expectRows(fleet, "fra");
     expect(await fleet.host("fra-1").digest()).toMatchObject({ digest });
 
+    page.skipTo("patina region restore");
     const plan = await page.next("region restore", FRA);
-    for (const part of ["16 rows in machines", "generation"]) expect(plan).toContain(part);
+    for (const part of ["8 rows in machines", "generation"]) expect(plan).toContain(part);
     expect(await page.next("region restore", FRA)).toContain("as generation 2");
+    page.skipTo("patina verify");
     await page.next("verify");
     expect(await fleet.host("fra-1").digest()).toMatchObject({ digest });
-    await judge({ stopping: "fra" });
+    await judge({ stopping: "fra|router-4" }, "fra-1");
   });
 
   test("lost-global-tier", async (context) => {
     const { page, judge } = await follow(context);
     expect(await page.next("region restore --global --from regions")).toContain("global started generation 2");
-    await fleet.loseDisks("global");
+    await fleet.killAgents("global");
+    for (const { nodeDir } of fleet.hosts("global")) rmSync(nodeDir, { recursive: true });
     await fleet.machines.spread("meanwhile", 1, fleet.workers);
     await fleet.startAgents("global");
     await page.next("region restore --global");
-    expect(await fleet.client("global-1").request("/v1/apps/meanwhile/placement")).toMatchObject({ result: "found" });
+    expect(await fleet.client("router-1").request("/v1/apps/meanwhile/placement")).toMatchObject({ result: "found" });
     await page.next("verify");
-    await judge({ stopping: "global" });
+    await judge({ stopping: "router" });
+  });
+
+  test("lost-node", async (context) => {
+    const { page, judge } = await follow(context);
+    const [first, lost] = [fleet.host("iad-1"), fleet.host("iad-3")];
+    const { node } = await lost.digest();
+    const isGone = async (): Promise<boolean> =>
+      (await first.members()).some(({ state }) => state === "dead" || state === "left");
+    await lost.loseDisk();
+    await until("the others notice it", isGone, NOTICED_WITHIN_MS);
+    expect(await page.next("members", IAD)).toContain("dead");
+    await fleet.machines.spread("web", 1, [first]);
+    const logged = lost.log().length;
+    await lost.start();
+    expect(lost.log().slice(logged)).toContain("this node starts from a checkpoint");
+    await page.next("verify", IAD);
+    await expectRows(fleet, "iad");
+
+    await expectRequestsServed(fleet, lost);
+
+    await fleet.machines.stop(fleet.machines.running().filter(({ worker }) => worker === lost));
+    await fleet.untilEqual("iad");
+    await fleet.remove(lost);
+    await until("the others notice it", isGone, NOTICED_WITHIN_MS);
+    expect(await page.next("workers remove", { ...IAD, NODE: node })).toContain(node);
+    await outputOf(fleet.patina("workers", "remove", "router-3", "--global"));
+    await judge({ stopping: "iad-3|router-3", unlisted: "iad-3" });
+  });
+
+  // The region's tokens are lost too, so its own agents refuse the observer for good.
+  test("lost-region-and-checkpoints", async ({ annotate }) => {
+    const observer = await Observer.start(fleet, { at: (host) => !fleet.host("fra-1").agents.includes(host) });
+    const page = new Runbook("lost-region-and-checkpoints", fleet.patina);
+    await fleet.loseDisks("fra");
+    await emptyStore("fra");
+    expect(await page.next("checkpoint list", FRA)).toContain("(none)");
+    await fleet.startAgents("fra");
+    await fleet.machines.register(fleet.machines.running().filter(({ worker }) => worker.cluster === "fra"));
+    await page.next("region readmit", FRA);
+    await page.next("verify");
+    expect(page.left).toEqual([]);
+    await expectRows(fleet, "fra");
+    await observer.untilRight();
+    const report = await observer.stop();
+    await annotate(`lost-region-and-checkpoints: other hosts ${longest(report.findings)}`);
+    expect(report).toMatchObject({ dead: 0, silentSeconds: 0 });
+    await expectRequestsServed(fleet, fleet.host("fra-1"));
+  });
+
+  test("no agent is left with a warning", async () => expectNoWarnings());
+});
+
+describe("the standalone fleet", NEEDS, () => {
+  setUp(THREE_HOSTS);
+
+  test("a host that may not delete is told so, unless its fleet was made for that", async () => {
+    const dir = ["--dir", join(fleet.dir, "patina-fleet")];
+    const { config, env } = fleet.host("iad-1");
+    proxy.set({ kind: "error", status: 403, code: "AccessDenied" }, { isHit: (method) => method === "DELETE" });
+    onTestFinished(() => proxy.set(undefined));
+    const { status, stdout, stderr } = await runPatina(["check", config], env);
+    expect([status, stdout + stderr]).toEqual([78, expect.stringContaining("--retention none")]);
+    await outputOf(runPatina(["check", config], { ...env, PATINA__CHECKPOINT__RETENTION: "none" }));
+    await outputOf(runPatina(["fleet", "init", "iad", "--retention", "none", ...dir]));
+    const file = join(fleet.dir, "again.machine");
+    await outputOf(
+      runPatina(["fleet", "add", "iad", "iad-1", "--address", fleet.host("iad-1").address, "--out", file, ...dir]),
+    );
+    expect(readFileSync(file, "utf8")).toMatch(/retention = \W+none/);
+  });
+
+  test("old-disk", async () => {
+    const [first, hosts] = [fleet.host("iad-1"), fleet.workers];
+    const snapshotOf = ({ dir }: Host): string => join(dir, "snapshot");
+    await fleet.killAgents();
+    for (const host of hosts) cpSync(host.nodeDir, snapshotOf(host), { recursive: true });
+    await fleet.startAgents();
+    await fleet.machines.spread("web", 1, [first]);
+    await untilCheckpointed(first);
+    await fleet.killAgents();
+    for (const host of hosts) {
+      // A snapshot of a block device keeps the directory's inode.
+      for (const name of readdirSync(host.nodeDir)) rmSync(join(host.nodeDir, name), { recursive: true });
+      cpSync(snapshotOf(host), host.nodeDir, { recursive: true });
+    }
+    await fleet.startAgents();
+    const status = async () => fleet.patina("status");
+    await expect.poll(status, SOON).toMatchObject({ stdout: expect.stringContaining("writes that this agent lacks") });
+
+    const page = new Runbook("old-disk", fleet.patina);
+    for (const command of ["members", "checkpoint create", "region restore"]) await page.next(command, IAD);
+    await expect.poll(status, SOON).toMatchObject({ status: 0 });
+    for (const command of ["status", "salvage list", "token list"]) await page.next(command, IAD);
+    expect(page.left).toEqual([]);
+    await expectRows(fleet, "iad");
+    await expectRequestsServed(fleet, first);
   });
 
   test("lost-bucket", async (context) => {
@@ -239,9 +295,9 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
 
   test("damaged-checkpoint", async (context) => {
     // Agents would take bases of their own for so much new data, and the newest checkpoint might not have the damaged object.
-    await scheduleIn("fra", "off");
+    await scheduleIn("iad", "off");
     const { page, judge } = await follow(context);
-    const { client } = fleet.host("fra-1");
+    const { client } = fleet.host("iad-1");
     const rows = Array.from({ length: BALLAST.rows }, (_, n) =>
       JSON.stringify({ id: `d${n}`, app: "large", state: "destroyed", address: "x".repeat(BALLAST.bytes) }),
     );
@@ -250,24 +306,24 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     // The next runbooks count the rows.
     onTestFinished(async () => void (await client.transact([NO_BALLAST])));
     const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST", timeoutMs: 120_000 });
-    const second = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object");
-    const [damaged, key] = [second.id, chunkKeyOf(objects, "fra", second)];
+    const second = must((await readManifest(objects, "iad", id)).content.chunks[1], "a second object");
+    const [damaged, key] = [second.id, chunkKeyOf(objects, "iad", second)];
     const bytes = must(await objects.get(key), key);
     await objects.delete(key);
     await objects.putIfAbsent(key, bytes.fill(0, 10, 50));
-    expect(await page.nextFails("checkpoint verify --drill", FRA)).toContain(damaged);
-    const base = await readManifest(objects, "fra", checkpointIn(await page.next("checkpoint create", FRA)));
-    await page.next("checkpoint verify --drill", { ...FRA, BASE: base.id });
-    const older = { ...FRA, CHECKPOINT: id };
+    expect(await page.nextFails("checkpoint verify --drill", IAD)).toContain(damaged);
+    const base = await readManifest(objects, "iad", checkpointIn(await page.next("checkpoint create", IAD)));
+    await page.next("checkpoint verify --drill", { ...IAD, BASE: base.id });
+    const older = { ...IAD, CHECKPOINT: id };
     const isShared = base.content.chunks.some((chunk) => chunk.id === damaged);
     if (isShared) expect(await page.next("checkpoint verify", older)).toContain("whole");
     else expect(await page.nextFails("checkpoint verify", older)).toContain(damaged);
     await client.transact([NO_BALLAST]);
     await judge({});
 
-    await scheduleIn("fra", undefined);
-    await untilCheckpointed(fleet.host("fra-1"));
-    expect((await latestBase("fra")).takenAtMs).toBeGreaterThanOrEqual(base.takenAtMs);
+    await scheduleIn("iad", undefined);
+    await untilCheckpointed(fleet.host("iad-1"));
+    expect((await latestBase("iad")).takenAtMs).toBeGreaterThanOrEqual(base.takenAtMs);
   });
 
   test("copied-node", async (context) => {
@@ -289,57 +345,19 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     await copy.restart({ worker: copy.name });
     expect((await copy.digest()).node).not.toBe((await original.digest()).node);
     await page.next("verify", IAD);
-    await judge({ stopping: "iad-2", unlisted: "iad-2", shunned: original });
+    await judge({ stopping: "iad-2", unlisted: "iad-2", shunned: original }, copy.name);
   });
 
-  test("lost-node", async (context) => {
-    const { page, judge } = await follow(context);
-    const [first, lost] = [fleet.host("iad-1"), fleet.host("iad-3")];
-    const { node } = await lost.digest();
-    const isGone = async (): Promise<boolean> =>
-      (await first.members()).some(({ state }) => state === "dead" || state === "left");
-    await lost.loseDisk();
-    await until("the others notice it", isGone, NOTICED_WITHIN_MS);
-    expect(await page.next("members", IAD)).toContain("dead");
-    await fleet.machines.spread("web", 1, [first]);
-    const logged = lost.log().length;
-    await lost.start();
-    expect(lost.log().slice(logged)).toContain("this node starts from a checkpoint");
-    await page.next("verify", IAD);
-    await expectRows(fleet, "iad");
+  test("no agent is left with a warning", async () => expectNoWarnings());
 
-    await fleet.machines.stop(fleet.machines.running().filter(({ worker }) => worker === lost));
-    await fleet.untilEqual("iad");
-    await fleet.remove(lost);
-    await until("the others notice it", isGone, NOTICED_WITHIN_MS);
-    expect(await page.next("workers remove", { ...IAD, NODE: node })).toContain(node);
-    await judge({ stopping: "iad-3", unlisted: "iad-3" });
-  });
-
-  // The region's tokens are lost too, so its own agents refuse the observer for good.
-  test("lost-region-and-checkpoints", async ({ annotate }) => {
-    const observer = await Observer.start(fleet, { at: ({ cluster }) => cluster !== "fra" });
+  test("lost-region-and-checkpoints", async () => {
     const page = new Runbook("lost-region-and-checkpoints", fleet.patina);
-    await fleet.loseDisks("fra");
-    await emptyStore("fra");
-    expect(await page.next("checkpoint list", FRA)).toContain("(none)");
-    await fleet.startAgents("fra");
-    await fleet.machines.register(fleet.machines.running().filter(({ worker }) => worker.cluster === "fra"));
-    await page.next("region readmit", FRA);
+    await fleet.loseDisks("iad");
+    await emptyStore("iad");
+    await page.next("checkpoint list", IAD);
+    await fleet.startAgents();
+    page.take("patina region readmit");
     await page.next("verify");
-    expect(page.left).toEqual([]);
-    await expectRows(fleet, "fra");
-    await observer.untilRight();
-    const report = await observer.stop();
-    await annotate(`lost-region-and-checkpoints: other hosts ${longest(report.findings)}`);
-    expect(report).toMatchObject({ dead: 0, silentSeconds: 0 });
-  });
-
-  test("no agent is left with a warning", async () => {
-    const warnings = async (): Promise<string[]> =>
-      (await Promise.all(fleet.hosts().map(async (host) => host.readiness()))).flatMap((it) => it.warnings ?? []);
-    // As lost-bucket.md says, an agent that has looked into the empty store reports that for ten minutes.
-    const others = async (): Promise<string[]> => (await warnings()).filter((it) => !it.endsWith("lost-bucket.md)"));
-    await expect.poll(others, { timeout: NOTICED_WITHIN_MS }).toEqual([]);
+    await expectRequestsServed(fleet, fleet.host("iad-1"));
   });
 });

@@ -2,9 +2,9 @@
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { CHECKOUT, type Host, needsRealNetwork, Runbook, until } from "@patina/testkit";
+import { CHECKOUT, Fleet, type Host, needsRealNetwork, Runbook, THREE_HOSTS, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { expectRequestsServed } from "../testing/recovered.js";
 import { WITHIN_MS } from "../testing/replicas.js";
 import { expectRows } from "../testing/restores.js";
 
@@ -20,9 +20,10 @@ async function block({ within, pid }: Host): Promise<void> {
 
 test(
   "a blocked agent ends with a record of its calls, starts again, and loses no write",
-  needsRealNetwork(),
+  needsRealNetwork("haproxy"),
   async () => {
-    const fleet = await startQuietFleet({ iad: 2 }, { "watchdog.abort_after_ms": 10_000 }, { network: "real" });
+    const settings = () => ({ "watchdog.abort_after_ms": 10_000 });
+    const fleet = await Fleet.start({ ...THREE_HOSTS, network: "real", settings });
     onTestFinished(async () => fleet.stop());
     const wedged = fleet.host("iad-2");
     await fleet.machines.spread("web", 1, [wedged]);
@@ -34,6 +35,7 @@ test(
     await wedged.ready();
     await expectRows(fleet, "iad");
     expect(new Runbook("wedged-agent", fleet.patina).left).toEqual([]);
+    await expectRequestsServed(fleet, wedged);
   },
 );
 
@@ -41,9 +43,5 @@ test("every other runbook is followed by the test of its name", () => {
   const tests = readFileSync(new URL("runbooks.proof.test.ts", import.meta.url), "utf8");
   const pages = readdirSync(join(CHECKOUT, "ops/runbooks")).map((file) => file.replace(".md", ""));
   // These have a file of their name.
-  expect(pages.filter((name) => !tests.includes(`test("${name}"`))).toEqual([
-    "lost-everything",
-    "old-disk",
-    "wedged-agent",
-  ]);
+  expect(pages.filter((name) => !tests.includes(`test("${name}"`))).toEqual(["lost-everything", "wedged-agent"]);
 });

@@ -104,10 +104,12 @@ async function loseRegion(): Promise<void> {
   await site.eventually("patina workers remove router-4 --global --revoke");
   await site.eventually("patina workers remove fra-1 --region fra --revoke");
   const page = open("lost-region#On new hosts, or from an earlier time");
+  page.skipTo("patina region restore");
   await page.next("region restore", { REGION: "fra" });
   await page.next("region restore", { REGION: "fra" });
   await site.run("patina fleet add fra-2 --region fra --address fra-2.internal --ssh --install ./patina_*.deb");
   await site.run("patina workers remove fra-1");
+  page.skipTo("patina verify");
   await page.next("verify");
   expect(page.left).toEqual([]);
   expect(await site.run('patina query --region fra "SELECT id FROM machines"')).toContain("kept");

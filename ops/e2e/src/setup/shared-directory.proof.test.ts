@@ -106,9 +106,11 @@ async function replaceLostHost(site: Site, lost: string, next: string, user: str
   const page = new Runbook("lost-region#On new hosts, or from an earlier time", async (...words) =>
     site.attempt(words.join(" "), words[0] === "region" ? user : OPERATOR),
   );
+  page.skipTo("patina region restore");
   await page.next("region restore", { REGION: "iad" });
   await page.next("region restore", { REGION: "iad" });
   await site.addAndJoin(next);
+  page.skipTo("patina verify");
   await page.next("verify");
   expect(page.left).toEqual([]);
 }

@@ -12,11 +12,14 @@ export const THREE_HOSTS = {
 /** The same fleet after it has gained the host `fra-1`, and a router on each of its four hosts. */
 export const TWO_REGIONS = { ...THREE_HOSTS, grow: addRoutersAndRegion } as const satisfies FleetOptions;
 
-async function addRoutersAndRegion(fleet: Fleet): Promise<void> {
+/** `setStore` runs where the guide gives a new cluster its own store. */
+async function addRoutersAndRegion(fleet: Fleet, setStore?: (cluster: string) => Promise<unknown>): Promise<void> {
   const { release } = fleet;
+  await setStore?.("global");
   for (const worker of fleet.workers) await fleet.add("global", { on: worker, release });
   await fleet.renew();
   await fleet.addRegion("fra");
+  await setStore?.("fra");
   const worker = await fleet.add("fra", { release });
   await fleet.add("global", { on: worker, release });
 }

@@ -20,6 +20,7 @@ interface Bundle {
   readonly cluster: string;
   readonly config: string;
   readonly register?: string;
+  readonly variables?: Readonly<Record<string, string>>;
 }
 
 export class Provisioning {
@@ -147,6 +148,7 @@ export class Provisioning {
     await this.#commands.onHost(host, host.joinArguments([file]));
     rmSync(file);
     if (register !== undefined) host.enableRegistrar();
+    host.env = { ...host.env, ...content.variables }; // `EnvironmentFile` of the units.
   }
 
   /** Hosts on loopback share one computer with each other and with other programs, so none may take all addresses, or the usual ports. */

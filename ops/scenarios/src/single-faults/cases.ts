@@ -83,9 +83,10 @@ export interface Case {
   readonly hold: Hold;
   /**
    * `flawless`: no request may fail or go to a worse region. All others forbid only "never": `own-dns` excuses the plain DNS client of a
-   * host whose agent or network is broken, and `far-callers` the clients that need the global tier.
+   * host whose agent or network is broken, and `far-callers` the clients that need the global tier. `no-tcp` also excuses the
+   * example proxy of a host that has no machine, and that no list can reach except in the small packets of the DNS.
    */
-  readonly rule: "flawless" | "recovers" | "own-dns" | "far-callers";
+  readonly rule: "flawless" | "recovers" | "own-dns" | "no-tcp" | "far-callers";
   /** Whether the example proxy and HAProxy must also recover within `GOAL_SECONDS`. */
   readonly mustMeetGoal?: boolean;
 }
@@ -152,7 +153,7 @@ export const FIRST_STEPS_CASES: readonly Case[] = [
   ...withinGoal("freeze", "own-dns", ABSENT_AGENT),
   ...withinGoal("full-disk", "recovers", REFUSED_WRITES),
   ...withinGoal("power-loss", "recovers"),
-  at("proxy", "mtu", "own-dns", LATE_ONSET),
+  at("proxy", "mtu", "no-tcp", LATE_ONSET),
   at("app", "mtu", "own-dns", LATE_ONSET),
   at("app", "flapping", "own-dns", FLAPS),
 ];

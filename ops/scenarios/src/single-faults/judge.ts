@@ -125,6 +125,7 @@ export function isVictim({ victims }: Pick<Result, "victims">, host: string): bo
 export function isExcused(held: Held, { host, client }: Caller): boolean {
   const { rule } = caseNamed(held.name);
   if (rule === "far-callers") return regionOf(host) === FAR_CALLERS;
+  if (rule === "no-tcp") return client !== "HAProxy" && isVictim(held, host);
   return rule === "own-dns" && client === "plain DNS client" && isVictim(held, host);
 }
 

@@ -26,6 +26,8 @@ export const PLACEMENT_VIEW = "app_placement";
 export const BORDER = {
   /** How long the publisher examines changed apps at a time, so that a flood of writes never blocks the thread. */
   sliceMs: 2,
+  /** The same for a newly elected publisher. Its region sends nothing until it has examined every app. */
+  catchUpSliceMs: 15,
   /** The deadline of a request to a global agent. */
   answerMs: 2000,
   /** The deadline of a large request or response is extended by the time that its bytes take at this rate. */

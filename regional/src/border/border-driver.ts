@@ -132,7 +132,8 @@ export class PublisherDriver {
 
   /** Re-examines as many changed apps as fit into one short time slice. */
   #examineChangedApps(): void {
-    const until = systemNow().monotonicMs + BORDER.sliceMs;
+    const sliceMs = this.#stateMachine.isCatchingUp ? BORDER.catchUpSliceMs : BORDER.sliceMs;
+    const until = systemNow().monotonicMs + sliceMs;
     while (this.#stateMachine.touchedCount > 0 && systemNow().monotonicMs < until) this.#dispatch({ kind: "look" });
   }
 

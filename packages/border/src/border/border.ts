@@ -233,6 +233,10 @@ export class Border {
     this.#auditor.auditSoon(now);
   }
 
+  get isCatchingUp(): boolean {
+    return this.#isCatchingUp;
+  }
+
   get isPublishing(): boolean {
     return this.#isPublishing;
   }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { PatinaClient } from "@patina/api/client";
 import { assert, must } from "@patina/base";
+import { type MinioServer, startMinioServer } from "@patina/checkpoint/testing";
 import type { FleetNetwork } from "../fleet-network.js";
 import { ConditionsFile } from "../loopback/conditions-file.js";
 import { Loopback } from "../loopback/loopback.js";
@@ -54,6 +55,8 @@ export class Fleet {
   /** By cluster, how many hosts it has ever had. */
   readonly #counts = new Map<string, number>();
   #store: S3Store | undefined;
+  #minio: MinioServer | undefined;
+  #bucketUrl: string | undefined;
 
   private constructor(dir: string, network: FleetNetwork, conditions: ConditionsFile, options: FleetOptions) {
     this.dir = dir;
@@ -103,7 +106,7 @@ export class Fleet {
     if (this.stopped.aborted) return;
     this.#stopped.abort();
     await Promise.all([this.#commands.close(), ...this.hosts().map(async (host) => host.killPrograms())]);
-    await this.#store?.server.stop();
+    await (this.#store?.server ?? this.#minio)?.stop();
     await this.#network.close?.();
     for (const { api } of this.#hosts) forgetAgent(api);
     if (process.env["PATINA_KEEP"] === "1") process.stderr.write(`kept ${this.dir}\n`);
@@ -117,7 +120,7 @@ export class Fleet {
 
   /** The URL of the checkpoint store. */
   get checkpoints(): string {
-    return this.#store?.url ?? this.#options.checkpoints ?? pathToFileURL(join(this.dir, "checkpoints")).href;
+    return this.#bucketUrl ?? this.#options.checkpoints ?? pathToFileURL(join(this.dir, "checkpoints")).href;
   }
 
   get store(): S3Store {
@@ -414,6 +417,8 @@ export class Fleet {
     const { [GLOBAL]: routers = 0, ...regions } = hosts;
     if (this.#options.network === "real") await this.nameServer.start();
     if (this.#options.checkpoints === "s3") this.#store = await S3Store.start(this.dir, this.operatorIp);
+    if (this.#options.checkpoints === "minio") this.#minio = await startMinioServer(this.operatorIp);
+    this.#bucketUrl = this.#store?.url ?? (await this.#minio?.newStoreUrl());
     this.#store?.clock.set(this.#conditions.aheadMs);
     await this.#provisioning.init(Object.keys(regions), this.checkpoints, this.#options.initFlags);
     const clusters = Object.entries({ [GLOBAL]: routers, ...regions }).flatMap(([name, count]) =>

@@ -17,7 +17,7 @@ export interface FleetOptions {
   readonly hosts?: Readonly<Record<string, number>>;
   /** The number of machines of `DEFAULT_APP`. */
   readonly machines?: number;
-  /** The URL of the checkpoint store, or `s3` for an S3 server of the fleet's own. Default: a directory. */
+  /** The URL of the checkpoint store, or a server of the fleet's own: `s3` for Ceph with its faults, or `minio`. Default: a directory. */
   readonly checkpoints?: string;
   /** The directory of the release that makes the fleet's directory and the machines' files. Default: this checkout. */
   readonly madeBy?: string;

@@ -21,6 +21,7 @@ const OUTPUT_CHARS_MAX = 4000;
 
 interface Launch {
   readonly program: string;
+  readonly ip?: string;
   readonly args: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   readonly region?: string;
@@ -35,11 +36,12 @@ export interface MinioServer extends S3Server {
   mc: (args: readonly string[], user?: Keys) => Promise<string>;
 }
 
-/** Needs `minio`. */
-export async function startMinioServer(): Promise<MinioServer> {
+/** Needs `minio`. In a sandbox, `ip` can be an address that the hosts there reach. */
+export async function startMinioServer(ip = IP): Promise<MinioServer> {
   const server = await start(1, async (dir, port) => ({
     program: "minio",
-    args: ["server", "--quiet", "--address", `${IP}:${port}`, "--certs-dir", join(dir, "certs"), join(dir, "data")],
+    ip,
+    args: ["server", "--quiet", "--address", `${ip}:${port}`, "--certs-dir", join(dir, "certs"), join(dir, "data")],
     env: {
       MINIO_ROOT_USER: KEYS.id,
       MINIO_ROOT_PASSWORD: KEYS.secret,
@@ -47,7 +49,7 @@ export async function startMinioServer(): Promise<MinioServer> {
       MINIO_CALLHOME_ENABLE: "off",
       MINIO_BROWSER: "off", // The console would listen on all addresses.
     },
-    steps: [async () => expectOk(`http://${IP}:${port}/minio/health/cluster`)],
+    steps: [async () => expectOk(`http://${ip}:${port}/minio/health/cluster`)],
   }));
   const mc: MinioServer["mc"] = async (args, { id, secret } = KEYS) => {
     const alias = server.endpoint.replace("//", `//${id}:${secret}@`);
@@ -125,7 +127,7 @@ async function start(ports: number, prepare: (dir: string, port: number) => Prom
   const dir = await mkdtemp(join(tmpdir(), "patina-s3-"));
   await mkdir(join(dir, "data"));
   const port = await freePorts(ports);
-  const { program, args, env, region, leftovers = [], steps } = await prepare(dir, port);
+  const { program, ip = IP, args, env, region, leftovers = [], steps } = await prepare(dir, port);
   const child = spawn(program, args, { cwd: dir, env: { ...environmentIn(dir), ...env } });
   let output = "";
   for (const stream of [child.stdout, child.stderr])
@@ -145,7 +147,7 @@ async function start(ports: number, prepare: (dir: string, port: number) => Prom
     await stop();
     throw new Error(`${program} did not start: ${output}`, { cause });
   }
-  return attachTo({ endpoint: `http://${IP}:${port}`, dir, keys: KEYS, region, stop });
+  return attachTo({ endpoint: `http://${ip}:${port}`, dir, keys: KEYS, region, stop });
 }
 
 function environmentIn(dir: string): NodeJS.ProcessEnv {

@@ -1,8 +1,8 @@
 /**
  * `npm run scenarios [-- NAME…] [--list] [--seed N] [--short] [--members N] [--keep]`: replays failures of other systems in
  * simulation, and plays faults of real machines on real agents, each in its own namespaces.
- * Exits with 1 if a scenario fails. `faults`, `year` and `single-faults` are not among the scenarios, and have options of
- * their own.
+ * Exits with 1 if a scenario fails. `faults`, `year`, `single-faults` and `rollback` are not among the scenarios, and have
+ * options of their own.
  */
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -11,6 +11,7 @@ import { runInSandbox, whyNoRealNetwork } from "@patina/testkit";
 import { FAULTS_COMMAND } from "./faults/command.js";
 import { SCENARIOS } from "./list.js";
 import { REAL_SCENARIOS } from "./real/list.js";
+import { runRollback } from "./rollback/command.js";
 import { runSeeded } from "./runner/command.js";
 import type { Scenario } from "./scenario.js";
 import { runSingleFaults } from "./single-faults/command.js";
@@ -25,6 +26,7 @@ const [first, ...rest] = process.argv.slice(2);
 if (first === "faults") process.exit(await runSeeded(FAULTS_COMMAND, rest));
 if (first === "year") process.exit(await runSeeded(YEAR_COMMAND, rest));
 if (first === "single-faults") process.exit(await runSingleFaults(rest));
+if (first === "rollback") process.exit(await runRollback(rest));
 
 const { values, positionals } = parseOrder();
 
@@ -42,6 +44,7 @@ if (values.help) {
   process.stdout.write(
     `${"single-faults".padEnd(16)} what each single fault costs requests (\`single-faults --help\`)\n`,
   );
+  process.stdout.write(`${"rollback".padEnd(16)} what a rollback costs requests and writes (\`rollback --help\`)\n`);
 } else if (isValidOrder()) {
   const areGood = simulated.map(simulate);
   process.exitCode = (await playAll()) || (areGood.includes(false) ? 1 : 0);

@@ -1,5 +1,11 @@
 /** Adapts the guide's HAProxy configuration to a worker. */
 import { must } from "@patina/base";
+import { manualBlocks } from "@patina/testkit";
+
+/** `release` is the directory of the release whose guide to follow. */
+export function guideConfigOf(release: string): string {
+  return must(manualBlocks("integrate/proxies#haproxy", "haproxy", release)[0], "HAProxy's block");
+}
 
 /** Replaces the addresses of the name servers in their order, and leaves out the lines for which none is left. */
 export function withResolvers(config: string, resolvers: readonly string[]): string {

@@ -140,7 +140,7 @@ async function recover(stage: Stage, end: Ongoing["end"]): Promise<NonNullable<R
  * Waits until every client is right, and every deploy has replaced a machine since `sinceMs`. The workers among `victims` must also get
  * requests from other hosts, or else their fault would cost nothing.
  */
-async function untilCalm(stage: Stage, victims: readonly Host[] = [], sinceMs = 0): Promise<void> {
+export async function untilCalm(stage: Stage, victims: readonly Host[] = [], sinceMs = 0): Promise<void> {
   const { traffic, callers } = stage;
   const deploying = stage.appHosts.map(nameOf);
   const serving = victims.map(nameOf).filter((name) => deploying.includes(name));

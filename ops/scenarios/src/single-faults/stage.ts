@@ -3,9 +3,9 @@ import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
-import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, manualBlocks, patinaIn, type Service } from "@patina/testkit";
+import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, patinaIn, type Service } from "@patina/testkit";
 import { GLOBAL } from "./cases.js";
-import { portOf, withResolvers } from "./haproxy.js";
+import { guideConfigOf, portOf, withResolvers } from "./haproxy.js";
 import { APP, type HostOrder, META_FILE } from "./host/order.js";
 import { type Caller, CLIENTS, type Run } from "./judge.js";
 import { type Layout, LAYOUTS } from "./layouts.js";
@@ -20,6 +20,8 @@ export interface StageOrder {
   readonly release: Run["release"];
   /** The directory of the last release, if the fleet begins with it. */
   readonly lastRelease?: string;
+  /** Default: a directory. */
+  readonly checkpoints?: "minio";
 }
 
 interface Programs {
@@ -51,10 +53,11 @@ export class Stage {
   }
 
   static async start(order: StageOrder, under: string, say: Stage["say"]): Promise<Stage> {
-    const { release, lastRelease } = order;
+    const { release, lastRelease, checkpoints } = order;
     const earlier = lastRelease === undefined ? {} : { release: lastRelease, madeBy: lastRelease };
     const installed = release === "last" ? must(lastRelease, "the last release") : CHECKOUT;
-    const fleet = await Fleet.start({ ...LAYOUTS[order.fleet].options, network: "real", under, installed, ...earlier });
+    const options = { ...LAYOUTS[order.fleet].options, ...(checkpoints && { checkpoints }) };
+    const fleet = await Fleet.start({ ...options, network: "real", under, installed, ...earlier });
     return new Stage(fleet, order, say);
   }
 
@@ -103,7 +106,7 @@ export class Stage {
 
   /** With two, the worker's plain DNS client turns to another agent when its own does not reply. */
   setPlainResolvers(worker: Host, count: 1 | 2): void {
-    const servers = this.#agentsOf(worker, count).map(({ dns }) => dns);
+    const servers = this.agentsOf(worker, count).map(({ dns }) => dns);
     replaceFile(resolversFileOf(worker), servers.join("\n"));
   }
 
@@ -127,7 +130,7 @@ export class Stage {
   }
 
   /** The worker itself, and the next ones of its region. */
-  #agentsOf(worker: Host, countMax: number): Host[] {
+  agentsOf(worker: Host, countMax: number): Host[] {
     const region = this.fleet.hosts(worker.cluster);
     const at = region.indexOf(worker);
     return [...region.slice(at), ...region.slice(0, at)].slice(0, countMax);
@@ -143,9 +146,9 @@ export class Stage {
   #startPrograms(worker: Host, token: string): Programs {
     const { fleet } = this;
     const region = fleet.hosts(worker.cluster);
-    const agents = this.#agentsOf(worker, this.#layout.exampleAgents);
-    const resolvers = this.#agentsOf(worker, HAPROXY_RESOLVERS).map(({ dns }) => dns);
-    const config = must(manualBlocks("integrate/proxies#haproxy", "haproxy", fleet.installed)[0], "HAProxy's block");
+    const agents = this.agentsOf(worker, this.#layout.exampleAgents);
+    const resolvers = this.agentsOf(worker, HAPROXY_RESOLVERS).map(({ dns }) => dns);
+    const config = guideConfigOf(fleet.installed);
     const file = join(worker.etc, "haproxy.cfg");
     writeFileSync(file, withResolvers(config, resolvers));
     const example = join(fleet.installed, "packages/client/examples/proxy.mjs");

@@ -1,0 +1,16 @@
+/** Plays the rollback in the sandbox that the real network needs, and prints its figures and its verdict. */
+import { playInSandbox } from "@patina/testkit";
+import { Report } from "../runner/report.js";
+import { problemsOf, reportOf } from "./judge.js";
+import { playRollback, type RollbackOrder } from "./play.js";
+
+const order = JSON.parse(process.argv[2] ?? "") as RollbackOrder;
+
+await playInSandbox(`a rollback of ${order.rows} rows on ${order.fleet}, ${order.release} release`, async (under) => {
+  const { say } = new Report();
+  const run = await playRollback(order, under, say);
+  const problems = problemsOf(run);
+  const text = ["", ...reportOf(run), "", ...problems.map((it) => `FAILED: ${it}`), ""].join("\n");
+  await new Promise((resolve) => process.stdout.write(text, resolve));
+  if (problems.length > 0) process.exit(1);
+});

@@ -7,7 +7,6 @@ import { type Manifest, MemoryObjectStore, openGeneration, takeCheckpoint } from
 import { queryImage, ReplicatedDatabase, takeImage } from "@patina/database";
 import { newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { factsOfCheckpoint, prepareDataDir, timestampFloorOf } from "./index.js";
 import type { StartOptions } from "./restoring/start-options.js";
 import { watchRevertedLeases } from "./salvage/leases.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";

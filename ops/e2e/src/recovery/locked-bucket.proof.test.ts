@@ -40,7 +40,7 @@ async function expectNoBacklogBefore(sinceMs: number): Promise<void> {
     const agoMs = (await read())[field] ?? Infinity;
     return Date.now() - agoMs;
   };
-  await expect.poll(async () => timeOf("ageMs"), { timeout: 10_000 }).toBeGreaterThan(earliestMs);
+  await expect.poll(async () => timeOf("ageMs")).toBeGreaterThan(earliestMs);
   expect(await timeOf("waitingMs")).toBeGreaterThan(earliestMs);
 }
 

@@ -7,9 +7,12 @@ import { type Manifest, MemoryObjectStore, openGeneration, takeCheckpoint } from
 import { queryImage, ReplicatedDatabase, takeImage } from "@patina/database";
 import { newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { prepareDataDir } from "./restoring/prepare-data-dir.js";
+import { timestampFloorOf } from "./restoring/restore-chains.js";
 import type { StartOptions } from "./restoring/start-options.js";
 import { watchRevertedLeases } from "./salvage/leases.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";
+import { factsOfCheckpoint } from "./taking/facts.js";
 
 const tableSql = (name: string, more = ""): string => `-- @app app
 -- @owner worker

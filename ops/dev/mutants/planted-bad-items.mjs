@@ -5,6 +5,13 @@ const AUTHORITIES = "packages/security/src/requests/authorities";
 
 export const PLANTED_BAD_ITEMS = [
   {
+    name: "weights: a zero gives a canary the default weight",
+    file: "packages/consul-protocol/src/weights.ts",
+    from: "return { weight: WEIGHTS.min, warning };",
+    to: "return { warning };",
+    test: "packages/consul-protocol/src/service.test.ts",
+  },
+  {
     name: "a load that continues drops the rows after an invalid one",
     file: `${API}/bulk-load.ts`,
     from: "this.#skipLineOrThrow(atLine(row.line, outcome.error, row.write));",

@@ -16,4 +16,4 @@ export { LISTED_FIELDS } from "./listed-fields.js";
 export { unsupportedScopesIn, SCOPES } from "./scopes.js";
 export { defaultPort, readService, type Service } from "./service.js";
 export { checkOf, INDEXES, nodeId, consulServiceFields, taggedAddressesFor } from "./shapes.js";
-export { readWeight, WEIGHT_ADVICE, weightTags } from "./weights.js";
+export { readWeight, weightTags } from "./weights.js";

@@ -7,21 +7,45 @@
 import { WEIGHT_TAG, WEIGHTS } from "@patina/endpoints";
 import { isRecord, normalizeFields } from "./fields.js";
 
-export const WEIGHT_ADVICE = `write a number from ${WEIGHTS.min} to ${WEIGHTS.max}. To take all traffic from a machine, stop it`;
+const NO_TRAFFIC_ADVICE = "To take all traffic from a machine, stop it";
 
 export interface ResolvedWeight {
   /** The service's tags, including at most one tag for the weight. */
   readonly tags: string[];
   /** Consul's `Weights.Warning`, unless it is the default. It has no effect, and is only echoed in responses. */
   readonly warningWeight: number | undefined;
-  /** Warnings about values that were ignored. */
+  /** Warnings about values that were ignored or adjusted. */
   readonly unfollowed: string[];
 }
 
-/** Returns undefined for an invalid weight. Strings are accepted, because labels and annotations are always text. */
-export function readWeight(value: unknown): number | undefined {
-  const weight = typeof value === "number" || typeof value === "string" ? Number(value) : NaN;
-  return weight >= WEIGHTS.min && weight <= WEIGHTS.max ? weight : undefined;
+export interface ParsedWeight {
+  /** Undefined if the value is missing or invalid. */
+  readonly weight?: number;
+  /** Says why the value is not used as written. It is worded to follow the name of the setting. */
+  readonly warning?: string;
+}
+
+const INVALID: ParsedWeight = {
+  warning: `is ignored: write a number from ${WEIGHTS.min} to ${WEIGHTS.max}. ${NO_TRAFFIC_ADVICE}`,
+};
+
+/**
+ * Reads one of Patina's own weight settings. A number that is too small, such as 0, becomes the smallest weight,
+ * because ignoring it would raise a canary's traffic to that of the default weight.
+ */
+export function readWeight(value: unknown): ParsedWeight {
+  if (value === undefined) return {};
+  const weight = numberIn(value);
+  if (weight < WEIGHTS.min) {
+    const warning = `is ${weight}, so the smallest weight, ${WEIGHTS.min}, is used. ${NO_TRAFFIC_ADVICE}`;
+    return { weight: WEIGHTS.min, warning };
+  }
+  return weight <= WEIGHTS.max ? { weight } : INVALID;
+}
+
+/** Labels and annotations are always text. An unset variable leaves them blank, which must not count as 0. */
+function numberIn(value: unknown): number {
+  return typeof value === "number" || (typeof value === "string" && value.trim() !== "") ? Number(value) : NaN;
 }
 
 /** The default weight gets no tag, so that such a row stays exactly as earlier releases wrote it. */
@@ -34,17 +58,17 @@ export function resolveWeight(tags: readonly string[], weightField: unknown, wei
   const { passing, warning, unfollowed } = consulWeights(weights);
   const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
   const sourcesByPrecedence = [
-    { name: '"weight"', value: weightField },
-    { name: '"weights.passing"', value: passing },
-    { name: `the tag ${WEIGHT_TAG}`, value: tag },
+    { name: '"weight"', parsed: readWeight(weightField) },
+    // In Consul's field, a zero often means "not set".
+    { name: '"weights.passing"', parsed: numberIn(passing) <= 0 ? INVALID : readWeight(passing) },
+    { name: `the tag ${WEIGHT_TAG}`, parsed: readWeight(tag) },
   ];
   let weight: number | undefined;
-  for (const { name, value } of sourcesByPrecedence) {
-    if (value === undefined) continue;
-    const parsedWeight = readWeight(value);
-    if (parsedWeight === undefined) unfollowed.push(`${name} is ignored: ${WEIGHT_ADVICE}`);
-    else if (weight === undefined) weight = parsedWeight;
-    else if (parsedWeight !== weight) unfollowed.push(`${name} is ignored: the weight is ${weight}`);
+  for (const { name, parsed } of sourcesByPrecedence) {
+    weight ??= parsed.weight;
+    const isOverridden = parsed.weight !== undefined && parsed.weight !== weight;
+    if (isOverridden) unfollowed.push(`${name} is ignored: the weight is ${weight}`);
+    else if (parsed.warning !== undefined) unfollowed.push(`${name} ${parsed.warning}`);
   }
   const hasWarningWeight =
     typeof warning === "number" && Number.isInteger(warning) && warning >= 0 && warning !== WEIGHTS.usual;

@@ -73,6 +73,10 @@ test("a Service's annotation gives the weight, or else its label, and a bad one 
   expect(listingOf(labelled)).toMatchObject({ services: [{ tags: ["patina.weight=2"] }], problems: [] });
   expect(annotated("0.1")).toMatchObject({ services: [{ tags: ["patina.weight=0.1"] }], problems: [] });
   expect(annotated("0")).toMatchObject({
+    services: [{ state: "started", tags: ["patina.weight=0.001"] }],
+    problems: [expect.stringContaining("patina/weight of the Service shop/front is 0, so the smallest weight")],
+  });
+  expect(annotated("")).toMatchObject({
     services: [{ state: "started", tags: [] }],
     problems: [expect.stringContaining("patina/weight of the Service shop/front is ignored")],
   });

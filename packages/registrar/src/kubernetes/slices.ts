@@ -4,7 +4,7 @@
  * readiness gives its state.
  */
 import { appNameProblem } from "@patina/base";
-import { readWeight, WEIGHT_ADVICE, weightTags } from "@patina/consul-protocol";
+import { readWeight, weightTags } from "@patina/consul-protocol";
 import { z } from "zod";
 import type { DiscoveredService, Listing } from "../listing.js";
 
@@ -61,9 +61,8 @@ export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string
     const service = serviceOf(slice);
     const weightText =
       services?.get(service)?.metadata.annotations?.[WEIGHT_KEY] ?? slice.metadata.labels?.[WEIGHT_KEY];
-    const weight = readWeight(weightText);
-    if (weightText !== undefined && weight === undefined)
-      problems.add(`${WEIGHT_KEY} of the Service ${service} is ignored: ${WEIGHT_ADVICE}`);
+    const { weight, warning } = readWeight(weightText);
+    if (warning !== undefined) problems.add(`${WEIGHT_KEY} of the Service ${service} ${warning}`);
     const podsOrProblem = podsIn(slice, weightTags(weight));
     if (typeof podsOrProblem === "string") problems.add(podsOrProblem);
     else for (const pod of podsOrProblem) pods.set(pod.id, preferred(pods.get(pod.id) ?? pod, pod));

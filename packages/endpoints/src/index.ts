@@ -49,6 +49,7 @@ export {
 export {
   FAILING_TAG,
   hasFailingTag,
+  hasIgnoredZeroWeight,
   hasTags,
   isReservedTag,
   metaOf,

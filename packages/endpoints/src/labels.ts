@@ -39,16 +39,25 @@ export function hasFailingTag(row: MachineRow): boolean {
  * because only a drain may take all traffic away.
  */
 export function weightOf(row: MachineRow): number {
+  const weight = storedWeights(row).find((it) => it > 0) ?? WEIGHTS.usual;
+  return Math.min(WEIGHTS.max, Math.max(WEIGHTS.min, weight));
+}
+
+/** Whether the row has the default weight although it stores a weight of zero or less. */
+export function hasIgnoredZeroWeight(row: MachineRow): boolean {
+  const weights = storedWeights(row);
+  return weights.some((it) => it <= 0) && !weights.some((it) => it > 0);
+}
+
+function storedWeights(row: MachineRow): [column: number, tag: number] {
   const { tags } = row;
   const isTagged = typeof tags === "string" && tags.includes(WEIGHT_TAG);
   const tag = isTagged ? allTagsOf(row).findLast((it) => it.startsWith(WEIGHT_TAG)) : undefined;
-  const column = row["weight"] ?? row["Weight"] ?? row["WEIGHT"];
-  return weightIn(column) ?? weightIn(tag?.slice(WEIGHT_TAG.length)) ?? WEIGHTS.usual;
+  return [numberIn(row["weight"] ?? row["Weight"] ?? row["WEIGHT"]), numberIn(tag?.slice(WEIGHT_TAG.length))];
 }
 
-function weightIn(value: unknown): number | undefined {
-  const weight = ["number", "bigint", "string"].includes(typeof value) ? Number(value) : NaN;
-  return weight > 0 ? Math.min(WEIGHTS.max, Math.max(WEIGHTS.min, weight)) : undefined;
+function numberIn(value: unknown): number {
+  return value !== "" && ["number", "bigint", "string"].includes(typeof value) ? Number(value) : NaN;
 }
 
 /** Parses the `tags` column, which is a JSON array or a comma-separated list. */

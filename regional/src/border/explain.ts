@@ -8,6 +8,7 @@ import type { Daemon } from "@patina/daemon";
 import {
   demotedRows,
   type EndpointRules,
+  hasIgnoredZeroWeight,
   isSchedulerLease,
   type ListedMachine,
   listMachines,
@@ -37,7 +38,7 @@ export interface ExplainParts {
 
 /** The most machines that are examined. Started machines are read first. */
 const EXAMINED_MAX = 10_000;
-/** The most unhealthy machines that the response lists individually. */
+/** The most machines that each list in the response names. */
 const NAMED_MAX = 100;
 /** Addresses are truncated to this length, because an invalid address can be arbitrarily long. */
 const ADDRESS_CHARS_MAX = 260;
@@ -93,6 +94,7 @@ export function explainApp(
     machines: rows.length + leftOut,
     not_passing: unhealthy.length,
     not_passing_machines: unhealthyDetails,
+    zero_weights: zeroWeightsOf([...machinesByRow.values()]),
     unreachable_workers: [...workers].filter(isUnheard),
     leases: leasesOf([...machinesByRow.values()], availability),
     app_column: otherColumns.length === 0 ? appColumn : undefined,
@@ -111,6 +113,11 @@ export function explainApp(
     quarantine_reasons: database.apps.quarantineReasons(app),
     hlc: String(database.highWater()), // The latest timestamp in the whole database.
   };
+}
+
+function zeroWeightsOf(machines: readonly ListedMachine[]): string[] | undefined {
+  const ids = machines.filter(({ row }) => hasIgnoredZeroWeight(row)).map(({ id }) => id);
+  return ids.length === 0 ? undefined : ids.slice(0, NAMED_MAX);
 }
 
 /**

@@ -5,8 +5,11 @@
  * 2. An undo for each suspect disruption. A disruption is a run of changes that removed endpoints or changed their
  *    addresses, and it is suspect if it is recent and unusual.
  * 3. If there is neither, one general step, such as checking the spelling of the app's name.
+ *
+ * A stored weight of zero is pointed out before these steps. It is not a fault, because it may mean "not set".
  */
 import { printable } from "@patina/base";
+import { WEIGHTS } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { ExplainFacts } from "./explain-facts.js";
 import type { NextStep } from "./explain-undo-command.js";
@@ -34,7 +37,18 @@ export function adviseOn(facts: ExplainFacts, nowMs: number, tag?: string): Advi
   const undos = disruptions.filter(({ isSuspect }) => isSuspect || hasLostAllEndpoints).map(({ undo }) => undo);
 
   const next = [...withoutDuplicates(remedies).slice(0, NAMED_MAX), ...undos];
-  return { state, summary, next: next.length > 0 ? next : [generalStep(facts, state)] };
+  if (next.length === 0) next.push(generalStep(facts, state));
+  return { state, summary, next: [...zeroWeightSteps(facts), ...next] };
+}
+
+function zeroWeightSteps({ regions, endpoints }: ExplainFacts): NextStep[] {
+  const idsByRegion = new Map(regions.map(({ region, says: report }) => [region, new Set(report?.zero_weights)]));
+  const machines = endpoints.filter(({ region, id }) => idsByRegion.get(region)?.has(id) === true);
+  if (machines.length === 0) return [];
+  const names = machines.slice(0, NAMED_MAX).map(({ region, id }) => `${printable(id)} in ${region}`);
+  const subject = names.join(", ") + (machines.length > NAMED_MAX ? " and others" : "");
+  const remedy = `Write ${WEIGHTS.min} for the least traffic, or stop a machine to remove all its traffic.`;
+  return [{ advice: `The stored weight of ${subject} is 0 or less, which counts as ${WEIGHTS.usual}. ${remedy}` }];
 }
 
 /** Collects the faults from the regions' reports. A machine that was stopped on purpose has no cause. */

@@ -51,6 +51,9 @@ export const regionExplanation = named("RegionExplanation", () =>
     // How many of the machines get no traffic.
     not_passing: z.int().optional().describe(NEWER),
     not_passing_machines: z.array(excludedMachine()).optional(),
+    zero_weights: strings()
+      .optional()
+      .describe(`Up to 100 machines whose stored weight is 0 or less, and therefore counts as 1. ${NEWER}`),
     unreachable_workers: strings()
       .optional()
       .describe(`The app's workers that this agent cannot reach, but does not count as down. ${NEWER}`),

@@ -3,6 +3,13 @@ const AUDIT = "ops/e2e/src/security/audit.slow.test.ts";
 
 export const PLANTED_EVENTS = [
   {
+    name: "history: an upgrade invents weight changes",
+    file: "packages/features/src/history/journal.ts",
+    from: "this.weights.areComplete ? WEIGHTS.usual : undefined",
+    to: "WEIGHTS.usual as number | undefined",
+    test: "packages/features/src/history/journal.test.ts",
+  },
+  {
     name: "events: an operation id switches the record of writes off",
     file: "packages/daemon/src/client-writes.ts",
     from: "const audited = outcome.ok ?",

@@ -2,11 +2,14 @@
  * Types and helper functions for the change history of an app's machines. Each region records its own history, and a
  * router merges those of several regions. Times are ISO 8601 in UTC, so they sort as text.
  */
+import { WEIGHTS } from "./labels.js";
 
 export interface MachineState {
   readonly state: string;
   readonly worker: string;
   readonly address: string;
+  /** Only changes have a weight. It is absent if it is 1, or if version 0.5.0 or earlier recorded the change. */
+  readonly weight?: number | undefined;
 }
 
 export interface HistoryChange {
@@ -14,7 +17,7 @@ export interface HistoryChange {
   readonly at: string;
   readonly region: string;
   readonly id: string;
-  /** The new state (`added` if that is empty), `removed`, or `moved` if only the worker or address has changed. */
+  /** The new state (`added` if that is empty), `removed`, or `moved` for a new worker, address or weight. */
   readonly change: string;
   /** `from` is null for a new machine, and `to` is null for a deleted one. */
   readonly from: MachineState | null;
@@ -60,7 +63,17 @@ export function changeBetween(from: MachineState | null, to: MachineState | null
 export function changeText({ from, to }: Pick<HistoryChange, "from" | "to">): string {
   if (to === null) return "deleted";
   if (from?.state !== to.state) return changeBetween(from, to);
-  return from.address === to.address ? "worker changed" : "address changed";
+  if (from.address !== to.address) return "address changed";
+  return from.worker === to.worker ? "weight changed" : "worker changed";
+}
+
+/** Like `changeText`, but with the values of a changed weight, as in "started, weight 1 → 0.2". */
+export function changeTextWithWeights(change: Pick<HistoryChange, "from" | "to">): string {
+  const { from, to } = change;
+  const text = changeText(change);
+  if (from === null || to === null || from.weight === to.weight) return text;
+  const weights = `weight ${from.weight ?? WEIGHTS.usual} → ${to.weight ?? WEIGHTS.usual}`;
+  return text === "weight changed" ? weights : `${text}, ${weights}`;
 }
 
 /** Joins the histories of several regions, and keeps the newest `limit` changes. */

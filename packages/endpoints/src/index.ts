@@ -28,6 +28,7 @@ export { rowOutOfServiceReason, healthOfRow, explainIfUnhealthy, WORKER_COLUMN }
 export {
   changeBetween,
   changeText,
+  changeTextWithWeights,
   mergeHistories,
   type History,
   type HistoryChange,

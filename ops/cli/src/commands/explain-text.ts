@@ -5,7 +5,7 @@
  * `facts` has the result of a lookup, the app's history, and each region's own report on the app (`says`). `advice` has
  * the conclusions that were drawn from them.
  */
-import { changeText, type Endpoint, formatAddress } from "@patina/endpoints";
+import { changeTextWithWeights, type Endpoint, formatAddress } from "@patina/endpoints";
 import { ago, duration } from "@patina/health";
 import { pc } from "../colours.js";
 import { renderTable } from "../output.js";
@@ -126,7 +126,7 @@ function splitText(facts: ExplainFacts, { near, tag, verbose }: Layout): string 
 function changesText({ history: { changes, regions, missing } }: ExplainFacts, nowMs: number): string {
   const rows = changes.slice(0, CHANGES_SHOWN).map((it) => {
     const when = `${it.at.replace(/\.\d+Z$/, "Z")} (${ago(nowMs - Date.parse(it.at))})`;
-    return [when, it.region, it.id, changeText(it), beforeAndAfter(it, "address")];
+    return [when, it.region, it.id, changeTextWithWeights(it), beforeAndAfter(it, "address")];
   });
   // "No change" can be claimed only for the period that every region's history covers.
   const sinceMs = Math.max(nowMs - HISTORY_DAYS * 86_400_000, ...regions.map((it) => Date.parse(it.complete_since)));

@@ -6,7 +6,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
-import { changeText, type HistoryChange, type HistoryEnd } from "@patina/endpoints";
+import { changeTextWithWeights, type HistoryChange, type HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
@@ -47,7 +47,7 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
     it.at,
     it.region,
     it.id,
-    changeText(it),
+    changeTextWithWeights(it),
     beforeAndAfter(it, "worker"),
     beforeAndAfter(it, "address"),
   ]);

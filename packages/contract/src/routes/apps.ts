@@ -221,8 +221,11 @@ export const appRoutes = declare({
       limit: whole(`The most changes to return. Default: ${HISTORY_PAGE.usual}.`, 1, HISTORY_PAGE.max),
     },
     lines: named("HistoryLine", () => {
-      const state = z.object(machineState()).nullable();
-      const change = z.string().describe("The new state, `moved` (the address changed) or `removed`.");
+      const weight = z.number().optional().describe("Absent if it is 1, or if 0.5.0 or earlier recorded the change.");
+      const state = z.object({ ...machineState(), weight }).nullable();
+      const change = z
+        .string()
+        .describe("The new state, `moved` (the address, worker or weight changed) or `removed`.");
       return z.union([
         z.object({ at: time(), region: z.string(), id: z.string(), change, from: state, to: state }),
         z.object({ end: z.object(historyEnd()) }),

@@ -63,7 +63,10 @@ export async function machinesAt(
     const missing = [{ region, reason: `its history begins at ${coverage.complete_since}` }];
     return { at: iso(atMs), complete: false, machines: [], regions: [], missing, more: false };
   }
-  const existing = [...states.values()].flatMap(({ id, state }) => (state === null ? [] : [{ region, id, ...state }]));
+  // Weights are left out, because they are unknown for any period that an earlier release recorded.
+  const existing = [...states.values()].flatMap(({ id, state: it }) =>
+    it === null ? [] : [{ region, id, state: it.state, worker: it.worker, address: it.address }],
+  );
   const more = Math.max(currentMachines.length, existing.length) > MACHINES_MAX;
   const machines = existing.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MACHINES_MAX);
   return {

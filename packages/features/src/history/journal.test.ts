@@ -2,6 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { changeTextWithWeights } from "@patina/endpoints";
+import { Database } from "@patina/sqlite";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { machinesAt } from "./answers.js";
@@ -12,6 +14,7 @@ const row = fc.record({
   state: fc.constantFrom("started", "stopped"),
   worker: fc.constantFrom("1", "2"),
   address: fc.constant(""),
+  weight: fc.constantFrom(1, 0.2),
 });
 const writes = fc.array(fc.tuple(fc.constantFrom("x", "y", "z"), fc.option(row, { nil: undefined })), {
   maxLength: 30,
@@ -71,4 +74,39 @@ test("a saved level outlasts the agent, but not the host, since an earlier relea
     return journal.fingerprint;
   };
   expect(["first", "first", "second", "second"].map(levelIn)).toEqual([undefined, "rows", undefined, "rows"]);
+});
+
+test("weight changes are recorded across restarts, and none is invented after an earlier release has run", () => {
+  const dir = mkdtempSync(join(tmpdir(), "history-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const path = join(dir, "history.db");
+  let atMs = 0;
+  /** Starts an agent whose scan finds the first weight, and returns the changes of that run. */
+  const run = (...weights: number[]): string[] => {
+    const [journal, sinceMs] = [new HistoryJournal(path, atMs), atMs];
+    for (const weight of weights) {
+      const machine = { app: "a", state: "started", worker: "w", address: "h:1", weight };
+      journal.record([{ table: "machines", key: Buffer.of(1), id: "m", atMs: atMs++, row: machine }]);
+      journal.weights.markComplete();
+    }
+    journal.save(atMs, undefined);
+    const changes = journal.changes("a", sinceMs, { at: Infinity, seq: Infinity }, 10);
+    journal.close();
+    return changes.map(changeTextWithWeights).reverse();
+  };
+  const runEarlierRelease = (sql = ""): void => {
+    const db = new Database(path);
+    db.exec(`INSERT INTO runs VALUES (${atMs}, ${atMs}); ${sql}`);
+    // Every earlier release inserts six columns, and compares this exact text to detect a change.
+    const [present] = db.prepare("SELECT * FROM present").raw().all() as unknown[][];
+    db.close();
+    expect(present?.slice(5)).toEqual(['["started","w","h:1"]']);
+  };
+  expect(run(0.2, 0.2, 1)).toEqual(["started", "weight 0.2 → 1"]);
+  expect(run(3)).toEqual(["weight 1 → 3"]);
+  runEarlierRelease();
+  expect(run(5, 6)).toEqual(["weight 5 → 6"]);
+  runEarlierRelease("DROP TABLE weights; DROP TABLE weights_complete");
+  expect(run(), "the agent stops before its scan").toEqual([]);
+  expect(run(6, 0.001)).toEqual(["weight 6 → 0.001"]);
 });

@@ -7,10 +7,11 @@
  * Commits never wait for the disk. When `needsWalCheckpoint` is true, the caller must have the write-ahead log
  * checkpointed and restarted. That checkpoint makes the syncs that keep a power cut from damaging the file.
  */
-import type { MachineState } from "@patina/endpoints";
+import { type MachineState, WEIGHTS } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { bootId } from "@patina/system";
 import { BatchSql } from "./batch-sql.js";
+import { PresentWeights, WEIGHTS_SCHEMA } from "./present-weights.js";
 import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
 
 /**
@@ -27,11 +28,13 @@ const SCHEMA = `
   CREATE INDEX IF NOT EXISTS changes_by_app ON changes (app, at);
   CREATE TABLE IF NOT EXISTS runs (began INTEGER, ended INTEGER);
   CREATE TABLE IF NOT EXISTS complete (since INTEGER);
-  CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);`;
+  CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);
+  ${WEIGHTS_SCHEMA}`;
 
 const FIND_PRESENT = new BatchSql(
   (position) => `${position}, ?, ?`,
-  (values) => `SELECT column1, app, at, value FROM (${values}) CROSS JOIN present ON tbl = column2 AND key = column3`,
+  (values) => `SELECT column1, app, at, value, (SELECT weight FROM weights WHERE tbl = column2 AND key = column3)
+    FROM (${values}) CROSS JOIN present ON tbl = column2 AND key = column3`,
 );
 // Without OR FAIL, SQLite would copy pages in order to undo half a statement. Any error discards the whole transaction.
 const ADD_PRESENT = new BatchSql(
@@ -82,12 +85,14 @@ interface Present {
   readonly app: string;
   readonly at: number;
   readonly value: string;
+  readonly weight: number | null;
 }
 
 export class HistoryJournal {
   readonly #db: Database;
   readonly #bootId: string;
   readonly #statements = new Map<string, PreparedStatement>();
+  readonly weights = new PresentWeights((sql) => this.#sql(sql));
   /** The saved fingerprint, as read on opening. If the replica still matches it, the journal has missed nothing. */
   readonly fingerprint: string | undefined;
 
@@ -120,6 +125,7 @@ export class HistoryJournal {
   beginRecordingPeriod(nowMs: number): void {
     if (this.#db.inTransaction) this.#sql("ROLLBACK").run();
     this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
+    this.weights.carryOver();
   }
 
   /** Read this only while there are no unsaved changes. */
@@ -148,13 +154,22 @@ export class HistoryJournal {
 
   #recordDistinct(observations: readonly RowObservation[]): void {
     const sinceMs = this.completeSinceMs;
+    const defaultWeight = this.weights.areComplete ? WEIGHTS.usual : undefined;
     const present = this.#findPresent(observations);
     const added: unknown[][] = [];
     const changes: unknown[][] = [];
     for (const [index, { table, key, id, atMs, row }] of observations.entries()) {
       const before = present.get(index);
       const value = row && JSON.stringify([row.state, row.worker, row.address]);
-      if (before?.app === row?.app && before?.value === value) continue;
+      const weight = row?.weight ?? WEIGHTS.usual;
+      if (weight !== (before?.weight ?? WEIGHTS.usual)) {
+        this.#ensureTransaction();
+        this.weights.set(table, key, weight);
+      }
+      // A weight that was unknown counts as unchanged.
+      const weightBefore = before?.weight ?? defaultWeight ?? weight;
+      if (before?.app === row?.app && before?.value === value && weightBefore === weight) continue;
+      const from = withWeight(before?.value, weightBefore);
       this.#ensureTransaction();
       // Never let a row's time go backwards. If another agent takes over the row, that agent's write wins even if its
       // clock is behind, so `atMs` can be earlier than the previous change.
@@ -162,13 +177,13 @@ export class HistoryJournal {
       // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
       const hasLeftApp = before !== undefined && before.app !== row?.app;
       if (hasLeftApp) {
-        changes.push([at, before.app, table, id, before.value, null]);
+        changes.push([at, before.app, table, id, from, null]);
         this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
       }
       if (row === undefined) continue;
       const staysInApp = before !== undefined && !hasLeftApp;
       // A write from before the history began only sets the present state, and is not listed as a change.
-      if (at >= sinceMs) changes.push([at, row.app, table, id, staysInApp ? before.value : null, value]);
+      if (at >= sinceMs) changes.push([at, row.app, table, id, staysInApp ? from : null, withWeight(value, weight)]);
       // An UPDATE does not have to touch the index by app.
       if (staysInApp)
         this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
@@ -184,8 +199,9 @@ export class HistoryJournal {
     for (const { sql, params, offset } of FIND_PRESENT.batches(rows.map(({ table, key }) => [table, key]))) {
       const found = this.#sql(sql)
         .raw()
-        .all(...params) as [number, string, number, string][];
-      for (const [position, app, at, value] of found) present.set(offset + position, { app, at, value });
+        .all(...params) as [number, string, number, string, number | null][];
+      for (const [position, app, at, value, weight] of found)
+        present.set(offset + position, { app, at, value, weight });
     }
     return present;
   }
@@ -301,11 +317,16 @@ export function isCorruptionError(thrown: unknown): boolean {
   return thrown instanceof Database.SqliteError && /^SQLITE_(CORRUPT|NOTADB)/.test(thrown.code);
 }
 
+/** Appends the weight to a state's JSON array, for `changes`. Earlier releases ignore a fourth element there. */
+function withWeight(state: string | undefined, weight: number): string | undefined {
+  return state === undefined || weight === WEIGHTS.usual ? state : `${state.slice(0, -1)},${weight}]`;
+}
+
 function parseState(text: string | null): MachineState | null {
   if (text === null) return null;
   try {
-    const [state, worker, address] = JSON.parse(text) as [string, string, string];
-    return { state, worker, address };
+    const [state, worker, address, weight] = JSON.parse(text) as [string, string, string, number?];
+    return { state, worker, address, ...(weight !== undefined && { weight }) };
   } catch {
     // SQLite checks the structure of its pages, but not the values in them.
     throw new Database.SqliteError("a stored state is not valid JSON", "SQLITE_CORRUPT");

@@ -1,10 +1,10 @@
 /**
  * Each agent can keep a history of which machines ran where. This file reads what that history needs from the agent's
- * database: each machine's app, state, worker, address and timestamp (`_patina_hlc`). Users define their own tables, so
- * the queries are generated from the current schema.
+ * database: each machine's app, state, worker, address, weight and timestamp (`_patina_hlc`). Users define their own
+ * tables, so the queries are generated from the current schema.
  */
 import { type ChangedRow, hlcToMs, type SqlValue, valueToJson } from "@patina/base";
-import { WORKER_COLUMN } from "@patina/endpoints";
+import { weightOf, WORKER_COLUMN } from "@patina/endpoints";
 import { encodeKey, quoteName, rowsTable, type ReplicatedDatabase } from "@patina/database";
 import { BatchSql } from "./batch-sql.js";
 import type { RowObservation } from "./journal.js";
@@ -94,8 +94,8 @@ export class MachineRows {
   }
 }
 
-/** The number of leading columns: timestamp, app, state, worker and address. The key or a batch position follows. */
-const CELLS = 5;
+/** The number of leading columns, which `observationOf` reads. The key or a batch position follows. */
+const CELLS = 7;
 
 function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: string): Queries {
   const columns = database.columns(table);
@@ -104,6 +104,8 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
     "state",
     database.apps.workerColumn(table, WORKER_COLUMN),
     addressColumn,
+    columns.find((name) => /^(weight|Weight|WEIGHT)$/.test(name)),
+    "tags",
   ];
   // A column that the table lacks is selected as NULL, so that every table gives the same layout.
   const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
@@ -128,8 +130,14 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
 }
 
 function observationOf(table: string, key: readonly SqlValue[], values: readonly SqlValue[]): RowObservation {
-  const [stamp, app, state, worker, address] = values;
-  const row = { app: textOf(app), state: textOf(state), worker: textOf(worker), address: textOf(address) };
+  const [stamp, app, state, worker, address, weight, tags] = values;
+  const row = {
+    app: textOf(app),
+    state: textOf(state),
+    worker: textOf(worker),
+    address: textOf(address),
+    weight: weightOf({ weight, tags }),
+  };
   return { table, key: encodeKey(key), id: idOf(key), atMs: hlcToMs(stamp as bigint), row };
 }
 

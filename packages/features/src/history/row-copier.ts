@@ -87,7 +87,7 @@ export class RowCopier {
   onJournalOpened(journal: HistoryJournal): void {
     this.#rowsRead = 0;
     const isUpToDate = journal.fingerprint === this.#replica.fingerprint();
-    if (isUpToDate) this.#markCaughtUp();
+    if (isUpToDate) this.#markCaughtUp(journal);
     else this.#scan = this.#scanAllRows(journal);
     this.#hasOverflowed = false;
   }
@@ -105,7 +105,7 @@ export class RowCopier {
     this.#copy(journal, this.#queue.splice(0, queuedRowsMax));
     if (this.#scan === undefined) return;
     const { done } = this.#scan.next();
-    if (done === true) this.#markCaughtUp();
+    if (done === true) this.#markCaughtUp(journal);
   }
 
   #copy(journal: HistoryJournal, rows: readonly Row[]): void {
@@ -145,7 +145,8 @@ export class RowCopier {
     }
   }
 
-  #markCaughtUp(): void {
+  #markCaughtUp(journal: HistoryJournal): void {
+    journal.weights.markComplete();
     this.#scan = undefined;
     this.#daemon.log.info({ rowsRead: this.#rowsRead }, "history has every machine");
     this.#rowsRead = 0;

@@ -2,7 +2,7 @@
  * The History panel of the dashboard's app view. It charts and lists the changes to an app's machines over a chosen
  * period. With a slider, the user can also see which machines the app had at an earlier moment.
  */
-import { changeText, type HistoryChange, type HistoryEnd, type PastMachines } from "@patina/endpoints";
+import { changeTextWithWeights, type HistoryChange, type HistoryEnd, type PastMachines } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { clock, count } from "../format.js";
@@ -107,7 +107,7 @@ function Changes({ changes }: { changes: readonly HistoryChange[] }): JSX.Elemen
       first={5}
       cells={({ at, id, region, from, to }) => [
         clock(at),
-        badge(changeText({ from, to })),
+        badge(changeTextWithWeights({ from, to })),
         region,
         transition(from?.worker, to?.worker),
         id,

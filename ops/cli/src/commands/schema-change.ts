@@ -6,6 +6,7 @@
 import { type PatinaClient } from "@patina/api/client";
 import { AppError, durationMs, printable } from "@patina/base";
 import { API } from "@patina/contract";
+import { schemaLimits } from "@patina/database";
 import { clusterFlag } from "@patina/health";
 import { agentsOf, entryAgentOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
@@ -68,7 +69,11 @@ async function send(
   files: readonly string[],
   options: SchemaFlags,
 ): Promise<Applied> {
-  const { sql, locate } = readSqlFiles(files, { code: "bad-request", hint: "Name a file of SQL." });
+  const { sql, locate } = readSqlFiles(
+    files,
+    { code: "bad-request", hint: "Name a file of SQL." },
+    schemaLimits.textBytesMax,
+  );
   const body = { sql, ignore: ignored(options) };
   try {
     const answer = await client.call(API.applySchema, { query, body, timeoutMs: APPLY_TIMEOUT_MS });

@@ -5,7 +5,10 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, textPositionOf } from "@patina/base";
-import { inFile, readTextFile, type TextOptions } from "./text-file.js";
+import { decodeText, inFile, readBytes, type TextOptions } from "./text-file.js";
+
+/** A file can be larger than its text in UTF-8, because of UTF-16, byte order marks and doubled line endings. */
+const FILE_BYTES_PER_TEXT_BYTE_MAX = 4;
 
 export interface SqlFiles {
   readonly sql: string;
@@ -17,11 +20,21 @@ export interface SqlFiles {
 
 /**
  * Reads the given files, and the `*.sql` files of each given directory in order of name. Throws like `readTextFile`.
+ * Throws `schema-too-large` as soon as the text exceeds `textBytesMax`, without reading the rest.
  */
-export function readSqlFiles(paths: readonly string[], options: TextOptions): SqlFiles {
+export function readSqlFiles(paths: readonly string[], options: TextOptions, textBytesMax = Infinity): SqlFiles {
+  const fileBytesMax = textBytesMax * FILE_BYTES_PER_TEXT_BYTE_MAX;
+  let textBytes = 0;
   const files = paths
     .flatMap((path) => filesAt(path, options))
-    .map((path) => ({ path, text: readTextFile(path, { ...options, comments: "sql" }) }));
+    .map((path) => {
+      const bytes = readBytes(path, options, fileBytesMax + 1);
+      if (bytes.length > fileBytesMax) throw tooLarge(path, textBytesMax);
+      const text = decodeText(bytes, path, { ...options, comments: "sql" });
+      textBytes += Buffer.byteLength(text);
+      if (textBytes > textBytesMax) throw tooLarge(path, textBytesMax);
+      return { path, text };
+    });
   const locate = (thrown: unknown): unknown => {
     if (!(thrown instanceof AppError) || typeof thrown.details["line"] !== "number") return thrown;
     const { code, message, hint, details } = thrown;
@@ -35,6 +48,12 @@ export function readSqlFiles(paths: readonly string[], options: TextOptions): Sq
     return thrown;
   };
   return { sql: files.map(({ text }) => text).join("\n"), locate };
+}
+
+function tooLarge(path: string, textBytesMax: number): AppError {
+  return new AppError("schema-too-large", `${path} makes the schema larger than the limit of ${textBytesMax} bytes`, {
+    hint: "Keep only the CREATE statements of tables, indexes and views. If this is a database dump, leave out its rows.",
+  });
 }
 
 function filesAt(path: string, { code }: TextOptions): string[] {

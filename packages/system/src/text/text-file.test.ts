@@ -83,3 +83,14 @@ test("a line of a joined schema is found in its file", () => {
   const error = new AppError(code, "line 5: wrong", { details: { line: 5, column: 2 } });
   expect(messageOf(locate(error))).toBe(`${dir}/b.sql:2:2: wrong`);
 });
+
+test("a schema's limit applies to the text of all its files, and an endless file is not read to its end", () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-sql-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const sql = "-".repeat(100);
+  writeFileSync(join(dir, "a.sql"), `\uFEFF${sql}`, "utf16le");
+  expect(readSqlFiles([dir], { code }, 100).sql).toBe(sql);
+  writeFileSync(join(dir, "b.sql"), ";");
+  expect(() => readSqlFiles([dir], { code }, 100)).toThrow("b.sql makes the schema larger than the limit of 100");
+  expect(() => readSqlFiles(["/dev/zero"], { code }, 100)).toThrow("larger than the limit");
+});

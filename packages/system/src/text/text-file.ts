@@ -7,6 +7,7 @@ import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { AppError, type ErrorCode, messageOf, textPositionOf } from "@patina/base";
 import { encodingOf } from "./encoding.js";
+import { readAtMost } from "./read-at-most.js";
 
 export interface TextOptions {
   /** The code of any error that is thrown. */
@@ -33,14 +34,18 @@ const STDIN = 0;
 
 /** Reads a file, or standard input if the path is `-`. Errors have the code `options.code`, and name the file. */
 export function readTextFile(path: string, options: TextOptions): string {
-  let bytes: Buffer;
+  return decodeText(readBytes(path, options), path, options);
+}
+
+/** Reads no more than `bytesMax` bytes. Throws like `readTextFile`. */
+export function readBytes(path: string, options: TextOptions, bytesMax = Infinity): Buffer {
+  const file = path === "-" ? STDIN : path;
   try {
-    bytes = readFileSync(path === "-" ? STDIN : path);
+    return bytesMax === Infinity ? readFileSync(file) : readAtMost(file, bytesMax);
   } catch (cause) {
     const { code, hint = "Name a file that exists, and that this user may read." } = options;
     throw new AppError(code, `cannot read ${path}: ${messageOf(cause)}`, { cause, hint });
   }
-  return decodeText(bytes, path, options);
 }
 
 /** Throws like `readTextFile`. */

@@ -17,6 +17,7 @@ export {
 export { newBytes, newCounter, newDbId, newKey, newNodeId, newSeed } from "./entropy.js";
 export { JSON_HINT, jsonMistake, parseJsonText, readJsonFile } from "./text/json-file.js";
 export { decodePem } from "./text/pem.js";
+export { readAtMost } from "./text/read-at-most.js";
 export { readSqlFiles } from "./text/sql-files.js";
 export { decodeText, readTextFile } from "./text/text-file.js";
 export { openText, type TextStream } from "./text/text-stream.js";

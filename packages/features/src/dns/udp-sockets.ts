@@ -6,7 +6,7 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { lookup } from "node:dns";
-import { networkInterfaces } from "node:os";
+import { addressesHere } from "./local-addresses.js";
 
 export interface UdpSocket {
   /** The socket's local address, or undefined for the wildcard socket. */
@@ -103,15 +103,4 @@ function enlargeBuffer(socket: Socket): void {
   } catch {
     // Linux caps the size silently. Other systems reject it, and keep their default.
   }
-}
-
-/**
- * Lists the host's addresses under a wildcard, except link-local ones, which need a zone and which no resolver uses.
- */
-function addressesHere(wildcard: string): string[] {
-  const interfaceAddresses = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  return interfaceAddresses.flatMap(({ address, family }) => {
-    const isServed = family === "IPv4" || wildcard === "::";
-    return isServed && !address.startsWith("fe80:") ? [address] : [];
-  });
 }

@@ -5,6 +5,13 @@ const SEEDS = "ops/sim/src/run/few-seeds.sized.cpu.slow.test.ts";
 
 export const PLANTED_IN_CLUSTERS = [
   {
+    name: "schema: removing a view changes nothing",
+    file: "packages/database/src/tables/next-schema-version.ts",
+    from: " + plan.discards.length",
+    to: "",
+    test: "packages/database/src/migration/schema-replication.test.ts",
+  },
+  {
     name: "a repair of lost data waits until an unstable member is stable",
     file: "packages/replication/src/peer-selection.ts",
     from: "if (!this.#database.isComplete) return reachable;",

@@ -120,6 +120,7 @@ export interface SchemaVersion {
 export interface SchemaPlan {
   readonly adds: readonly string[];
   readonly removes: readonly string[];
+  readonly discards: readonly string[];
 }
 
 export type DigestReport = Omit<Answer<Api["getDigest"]>, "cluster" | "node">;

@@ -15,6 +15,7 @@ import { confirmOrReportDryRun, type DestructiveFlags } from "../operations/dest
 import { note, print } from "../output.js";
 import { clusterOf } from "./cluster-option.js";
 import { type CommonOptions, loadFleet } from "./options.js";
+import { agentThatCanRemove, overlookedRemoval } from "./schema-old-agents.js";
 import { fetchSchemaVersions, type Applied, bestConnected, waitForSchemaVersion } from "./schema-rollout.js";
 
 export interface SchemaFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
@@ -35,7 +36,7 @@ const APPLY_TIMEOUT_MS = 180_000;
 export async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
   if (options.dryRun === true) return plan(files, options);
   const { name, agents } = targetOf(await loadFleet(options), options);
-  const answer = await send(await bestConnected(agents, name), {}, files, options);
+  const answer = await send(await bestConnected(agents, name), { name, agents }, {}, files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
   // `through` marks an agent that is reached through a tunnel. The others cannot be polled then.
@@ -54,7 +55,7 @@ export async function apply(files: readonly string[], options: SchemaFlags): Pro
 
 export async function plan(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await loadFleet(options), options);
-  const answer = await send(await findAgent(agents, name), { plan: true }, files, options);
+  const answer = await send(await findAgent(agents, name), { name, agents }, { plan: true }, files, options);
   print(options.output, answer, () => planText(answer));
 }
 
@@ -65,6 +66,7 @@ export function targetOf(fleet: Fleet, flags: SchemaFlags): { name: string; agen
 
 async function send(
   client: PatinaClient,
+  cluster: ReturnType<typeof targetOf>,
   query: { readonly plan?: true },
   files: readonly string[],
   options: SchemaFlags,
@@ -75,8 +77,12 @@ async function send(
     schemaLimits.textBytesMax,
   );
   const body = { sql, ignore: ignored(options) };
+  const sendTo = async (agent: PatinaClient): Promise<Applied> =>
+    agent.call(API.applySchema, { query, body, timeoutMs: APPLY_TIMEOUT_MS });
   try {
-    const answer = await client.call(API.applySchema, { query, body, timeoutMs: APPLY_TIMEOUT_MS });
+    let answer = await sendTo(client);
+    const removal = await overlookedRemoval(client, answer, sql);
+    if (removal !== undefined) answer = await sendTo(await agentThatCanRemove(removal, sql, cluster));
     for (const warning of answer.plan.warnings ?? []) note(`${pc.yellow("warning")}: ${warning}`);
     warnWithoutApps(answer, options);
     return answer;
@@ -95,11 +101,12 @@ function warnWithoutApps({ plan: { apps } }: Applied, { region }: SchemaFlags): 
   note(pc.yellow("no table has the comment `-- @app COLUMN`, so the region publishes no apps"));
 }
 
-function planText({ plan: { adds, removes }, applied, version }: Applied): string {
+function planText({ plan: { adds, removes, discards = [] }, applied, version }: Applied): string {
   const lines = [
     ...adds.map(printable).map((it) => pc.green(`+ ${it}`)),
     // A name with `.@` is a table's annotation, such as `@app`, which has no data to keep.
     ...removes.map(printable).map((it) => pc.yellow(it.includes(".@") ? `- ${it}` : `- ${it} (hidden, data kept)`)),
+    ...discards.map(printable).map((it) => pc.yellow(`- ${it}`)),
   ];
   if (lines.length > 0) return `${lines.join("\n")}\n`;
   return applied ? `version ${version}\n` : pc.dim("nothing to change\n");

@@ -47,8 +47,8 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
 }
 
 /** Summarises a schema change for the event log. Removals come first, because a long text is truncated. */
-export function changesIn({ adds, removes }: SchemaPlan): string {
-  return [...removes.map((it) => `- ${it}`), ...adds.map((it) => `+ ${it}`)].join(", ");
+export function changesIn({ adds, removes, discards }: SchemaPlan): string {
+  return [...[...removes, ...discards].map((it) => `- ${it}`), ...adds.map((it) => `+ ${it}`)].join(", ");
 }
 
 function schemaOf(agent: AgentPort): { readonly hash: string; readonly node: string } {

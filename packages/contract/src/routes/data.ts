@@ -101,6 +101,7 @@ const schemaChange = named("SchemaChange", () =>
     plan: z.object({
       adds: strings(),
       removes: strings(),
+      discards: strings().optional().describe(`The removed indexes and views, which need no confirmation. ${NEWER}`),
       conflicts: strings().optional().describe("Changes that no schema may make."),
       apps: strings().optional().describe(`The tables that name apps. ${NEWER}`),
       warnings: strings().optional(),

@@ -8,7 +8,7 @@ import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database
 const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body TEXT, old TEXT);";
 const TAGS = "CREATE TABLE tags (id TEXT NOT NULL PRIMARY KEY);";
 const INDEX = "CREATE INDEX by_body ON notes (body);";
-const OWN = `-- @app body\n${NOTES}\n${TAGS}\n${INDEX}`;
+const OWN = `-- @app body\n${NOTES}\n${TAGS}\n${INDEX}\nCREATE VIEW bodies AS SELECT body FROM notes;`;
 const MORE = "CREATE TABLE more (id TEXT NOT NULL PRIMARY KEY);";
 const VIOLATED = OWN.replace("old TEXT", "old TEXT, n INTEGER DEFAULT 0 CHECK (body <> 'kept')");
 
@@ -31,7 +31,7 @@ function withRows(path: string): ReplicatedDatabase {
 
 test.each<[what: string, files: string | (() => string), isTaken: boolean]>([
   ["add a table", OWN + MORE, true],
-  ["lack an index and an annotation", NOTES + TAGS, true],
+  ["lack an index, a view and an annotation", NOTES + TAGS, true],
   ["lack a column", OWN.replace(", old TEXT", ""), false],
   ["lack a table", OWN.replace(TAGS, ""), false],
   ["lack one table and add another", OWN.replace(TAGS, MORE), false],

@@ -47,7 +47,18 @@ describe("an additive schema", () => {
     expect(codeOf(() => a.schemas.plan(WIDER, ["t.a"]))).toBe("bad-request");
     expect(
       a.schemas.plan(`${WIDER} CREATE INDEX by_n ON t (n); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`).plan,
-    ).toEqual({ adds: ["table u", "index by_n"], removes: [], conflicts: [], warnings: [], apps: [] });
+    ).toEqual({ adds: ["table u", "index by_n"], removes: [], discards: [], conflicts: [], warnings: [], apps: [] });
+  });
+
+  test.each([
+    ["index extra", "CREATE INDEX extra ON t (n);"],
+    ["view extra", "CREATE VIEW extra AS SELECT n FROM t;"],
+  ])("that only removes the %s is a new version, and needs no confirmation", (name, statement) => {
+    const [a, b] = [node(), node()];
+    b.apply([apply(a, WIDER + statement)]);
+    expect(a.schemas.plan(WIDER)).toMatchObject({ version: 2, plan: { removes: [], discards: [name] } });
+    b.apply([apply(a, WIDER)]);
+    for (const member of [a, b]) expect(member.read("SELECT 1 FROM sqlite_schema WHERE name = 'extra'")).toEqual([]);
   });
 
   test("that ships with a newer program is adopted unless the cluster has applied another", () => {

@@ -29,7 +29,7 @@ export function nextVersion(
   assertAdditive(plan, ignored);
   assertChangeSize(plan, wanted);
   // Without a history, `current` comes from the agent's schema files, and even an equal text becomes version 1.
-  const isChanged = plan.adds.length + plan.removes.length > 0 || history.length === 0;
+  const isChanged = plan.adds.length + plan.removes.length + plan.discards.length > 0 || history.length === 0;
   if (!isChanged) return { plan, next: undefined };
 
   const [latest] = history;

@@ -13,11 +13,10 @@ export const isAnnotation = (name: string): boolean => /\.@(app|owner|machines)$
 export interface SchemaPlan {
   /** Everything new, such as "column machines.zone". A changed index, view or annotation also counts as new. */
   readonly adds: readonly string[];
-  /**
-   * The removed tables, columns (`table.column`) and annotations (`table.@app`). Indexes and views are not listed,
-   * because they hold no data, and can be removed without confirmation.
-   */
+  /** The removed tables, columns (`table.column`) and annotations (`table.@app`), which need confirmation. */
   readonly removes: readonly string[];
+  /** The removed indexes and views, such as "view app_placement". They hold no data, and need no confirmation. */
+  readonly discards: readonly string[];
   /** Tables whose rows belong to apps. Without any, a region publishes nothing. */
   readonly apps: readonly string[];
   /** The existing columns, primary keys and CHECK constraints that the new schema redefines. */
@@ -44,6 +43,10 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
   for (const { name } of current.tables) if (!after.has(name)) removes.push(name);
   adds.push(...newOrChangedNames(current.indexes, wanted.indexes).map((name) => `index ${name}`));
   adds.push(...newOrChangedNames(current.views, wanted.views).map((name) => `view ${name}`));
+  const discards = [
+    ...removedNames(current.indexes, wanted.indexes).map((name) => `index ${name}`),
+    ...removedNames(current.views, wanted.views).map((name) => `view ${name}`),
+  ];
   const apps = wanted.tables.flatMap(({ name, appColumn }) => (appColumn === undefined ? [] : [name]));
   const warnings = wanted.tables.flatMap(({ name, columns }) => {
     const currentColumns = byName(before.get(name)?.columns ?? []);
@@ -55,7 +58,7 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
       warnings.push(
         `the rows of ${name} are no longer machines, since only tables with \`-- @machines\` hold machines`,
       );
-  return { adds, removes, conflicts, apps, warnings };
+  return { adds, removes, discards, conflicts, apps, warnings };
 }
 
 /** Returns the app tables that hold machines: those marked `-- @machines`, or all of them if none is marked. */
@@ -98,4 +101,9 @@ function planTable(
 function newOrChangedNames(current: readonly NamedStatement[], wanted: readonly NamedStatement[]): string[] {
   const currentSqlByName = new Map(current.map(({ name, sql }) => [name, sql]));
   return wanted.filter(({ name, sql }) => currentSqlByName.get(name) !== sql).map(({ name }) => name);
+}
+
+function removedNames(current: readonly NamedStatement[], wanted: readonly NamedStatement[]): string[] {
+  const kept = byName(wanted);
+  return current.filter(({ name }) => !kept.has(name)).map(({ name }) => name);
 }

@@ -73,6 +73,7 @@ await runProgram({
 function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
+    addressColumn: config.endpoints.address_column,
     schemaSql: builtInSchema(config.machine_owners),
     // To spread the load, the routers are shuffled by a key. The region's name gives all its agents the same order.
     globalApis: () => routers.urlsInOrderFor(config.cluster.name),

@@ -1,6 +1,6 @@
 /**
- * Constants of the regional tier. They name the files of a region's built-in schema and the SQL view that defines which
- * apps the region publishes, and set the publisher's time limits.
+ * Constants of the regional tier. They name the files of a region's built-in schema, and set the publisher's time
+ * limits.
  */
 
 /** The files of the built-in schema, in loading order. They are located relative to the compiled program. */
@@ -18,9 +18,6 @@ const LATER_COLUMNS = /,\n {2}(tags|meta) [^,\n]+/g;
 export function asFirstReleased(schemaSql: string): string {
   return schemaSql.replace(OWNER, "").replaceAll(LATER_COLUMNS, "");
 }
-
-/** The view has a row `app, class` for each app of the region. Users can define their own. */
-export const PLACEMENT_VIEW = "app_placement";
 
 /** The time limits of the publisher ("border"), which sends the region's apps to the routers. */
 export const BORDER = {

@@ -18,10 +18,11 @@ interface Guards extends WriteGuards {
 }
 
 export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
-  const { database, metrics, driver, readers, findings } = parts;
+  const { database, metrics, driver, readers, findings, addressColumn } = parts;
   const { nodeId, boot } = parts.dataDir.identity;
   const start = { boot, hasSeeds: parts.config.gossip.seeds.length > 0 };
   const connectivityReasons = (): string[] => whyStartRejected(connectivityOf(driver), start);
+  const publishing = addressColumn === undefined ? undefined : { region: database.cluster.name, addressColumn };
   return {
     cluster: database.cluster,
     nodeId,
@@ -42,7 +43,8 @@ export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
     },
     schema: () => database.schemas.current(),
     schemaFiles: () => parts.schemaFiles.tryReadAndParse(),
-    planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: nodeId }),
+    planSchema: (sql, ignored) =>
+      readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: nodeId, publishing }),
     planDrop: (names) => database.schemas.buildDropWrite(names),
     // The members that the database lists, whether or not they are running.
     enlisted: () => {

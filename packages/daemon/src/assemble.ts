@@ -96,6 +96,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     events: openEvents({ config, dataDir, driver, log }, restoreCheck.restored),
     listeners,
     fleet: fleetPortOf(tier, agentStore),
+    addressColumn: tier.addressColumn,
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
     time,

@@ -32,6 +32,8 @@ export interface Tier {
   readonly globalApis?: () => readonly string[];
   /** Whether this region is the whole deployment, without routers. */
   readonly isStandalone?: () => boolean;
+  /** The column with the addresses of a region's machines. */
+  readonly addressColumn?: string;
   /** Tables that only the tier's own routes may write, because their rows are computed. */
   readonly derivedTables?: readonly string[];
 }
@@ -81,6 +83,7 @@ export interface DaemonParts {
   /** What the API reports about the deployment: this agent's tier, the routers and the object store. */
   readonly fleet: FleetPort;
   readonly derivedTables: readonly string[];
+  readonly addressColumn: Tier["addressColumn"];
   /** Whether systemd must be notified when the agent has started. */
   readonly notifies: boolean;
   readonly time: Timekeeper;

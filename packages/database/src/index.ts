@@ -97,6 +97,7 @@ export { compareFiles, differenceText } from "./tables/schema-files.js";
 export { ReplicatedDatabase } from "./replicated-database.js";
 export { sqlError } from "./sqlite/sqlite-error.js";
 export { planChange, type PlannedSchema, type SchemaChange } from "./migration/trial.js";
+export { PLACEMENT_VIEW, unpublishedTablesWarning } from "./tables/placement-view.js";
 export { schemaLimits } from "./tables/schema-limits.js";
 export { assignmentsOf } from "./sql/assignments.js";
 export { numberParameters } from "./sql/parameters.js";

@@ -5,7 +5,7 @@
 import { unreachable } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { BorderEffect } from "@patina/border";
-import { PLACEMENT_VIEW } from "../tier.js";
+import { PLACEMENT_VIEW } from "@patina/database";
 
 type Report = Extract<BorderEffect, { kind: "role" | "unreadable" | "held" | "repair" | "refused" }>;
 

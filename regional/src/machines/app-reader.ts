@@ -5,9 +5,15 @@
  * latest timestamp of its rows.
  */
 import { AppError, type Hlc, type SqlValue } from "@patina/base";
-import { quoteName, sqlError, type ReplicatedDatabase } from "@patina/database";
+import {
+  parseSchema,
+  PLACEMENT_VIEW,
+  quoteName,
+  sqlError,
+  type ReplicatedDatabase,
+  unpublishedTablesWarning,
+} from "@patina/database";
 import { hasMovedLately } from "../moves/notes.js";
-import { PLACEMENT_VIEW } from "../tier.js";
 import { derivedView } from "./derived-view.js";
 import { ViewDefinition } from "./view-definition.js";
 
@@ -65,14 +71,8 @@ export class AppReader {
 
   /** Returns a warning if the schema's own view ignores a table whose machines have addresses. */
   unpublishedTablesWarning(addressColumn: string): string | undefined {
-    if (this.#viewSql !== PLACEMENT_VIEW) return undefined;
-    const hasAddress = (table: string): boolean =>
-      this.#database.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
-    const unread = this.#database.apps
-      .machineTables()
-      .filter((it) => hasAddress(it) && !this.#viewDefinition.reads(it));
-    if (unread.length === 0) return undefined;
-    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply FILE --region ${this.#database.cluster.name}\`, or mark the tables of machines with \`-- @machines\``;
+    const { schemas, cluster } = this.#database;
+    return unpublishedTablesWarning(parseSchema(schemas.sql), { region: cluster.name, addressColumn });
   }
 
   get allAppsQuery(): string {

@@ -5,8 +5,7 @@
  * columns that the view depends on. If the user's schema lacks the view, a "derived view" is generated from its tables.
  */
 import type { SqlValue } from "@patina/base";
-import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { PLACEMENT_VIEW } from "../tier.js";
+import { PLACEMENT_VIEW, quoteName, type ReplicatedDatabase } from "@patina/database";
 import { derivedView } from "./derived-view.js";
 
 /** Patina exposes each replicated table as a view over a `_patina_rows_` table. This pattern recognises those views. */
@@ -25,7 +24,6 @@ export class ViewDefinition {
   #schemaSql: string | undefined;
   #fingerprint: string | undefined;
   #version = 0;
-  #tables: ReadonlySet<string> = new Set();
 
   constructor(database: ReplicatedDatabase) {
     this.#database = database;
@@ -40,12 +38,6 @@ export class ViewDefinition {
     return this.#fingerprint === undefined ? undefined : this.#version;
   }
 
-  /** True if the view refers to this table, directly or through other views. */
-  reads(table: string): boolean {
-    this.#refreshIfSchemaChanged();
-    return this.#fingerprint !== undefined && this.#tables.has(table.toLowerCase());
-  }
-
   #refreshIfSchemaChanged(): void {
     const [[schemaVersion] = []] = this.#database.read("PRAGMA schema_version");
     const { sql } = this.#database.schemas;
@@ -57,7 +49,7 @@ export class ViewDefinition {
     this.#fingerprint = fingerprint;
   }
 
-  /** Stores the tables that the view reads in `#tables`. Returns the fingerprint, or undefined if there is no view. */
+  /** Returns the fingerprint, or undefined if there is no view. */
   #rescanDependencies(): string | undefined {
     const views = new Map(
       this.#database
@@ -81,14 +73,13 @@ export class ViewDefinition {
       texts.push(sql);
       for (const [found] of sql.matchAll(WORDS)) words.add(found.toLowerCase());
     }
-    this.#tables = tables;
     const usesAllColumns = texts.some((sql) => ALL_COLUMNS.test(sql));
-    return [...texts, ...this.#describeUsedColumns(words, usesAllColumns)].join("\n");
+    return [...texts, ...this.#describeUsedColumns(tables, words, usesAllColumns)].join("\n");
   }
 
   /** The SQL is not parsed, so a column counts as used if its name is among the `words` of the visited views. */
-  #describeUsedColumns(words: ReadonlySet<string>, usesAllColumns: boolean): string[] {
-    return [...this.#tables].sort().flatMap((table) => {
+  #describeUsedColumns(tables: ReadonlySet<string>, words: ReadonlySet<string>, usesAllColumns: boolean): string[] {
+    return [...tables].sort().flatMap((table) => {
       const allColumns = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
       const used = allColumns.filter(([, name]) => usesAllColumns || words.has(String(name).toLowerCase()));
       // Leave out each column's first field, its position, which does not affect the view.

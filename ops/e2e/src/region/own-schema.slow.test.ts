@@ -1,5 +1,5 @@
 /** A region whose schema has only what the manual asks for. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
@@ -62,9 +62,17 @@ test("status fails while no table names apps, and a table with @app is published
 
   const view = "CREATE VIEW app_placement AS SELECT DISTINCT app, 'serving' AS class FROM pods;";
   writeFileSync(file, `-- @app app\n${TABLE}\n-- @app app\n${TABLE.replace("pods", "vms")}\n${view}`);
-  await outputOf(fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "allocs"));
+  const hiding = await fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "allocs");
+  expect([hiding.status, hiding.stderr]).toEqual([0, expect.stringMatching(/only in vms .* Delete the statement/)]);
+  await worker.client.transact(["INSERT INTO vms VALUES ('v', 'hidden', 'started', '10.0.0.2:80')"]);
   await until("status names the table that the view leaves out", async () => {
     const later = await fleet.patina("status");
     return (later.stdout + later.stderr).includes("only in vms are not published");
   });
+
+  writeFileSync(file, readFileSync(file, "utf8").replace(view, ""));
+  expect((await fleet.patina("schema", "apply", file, "--region", "iad")).stderr).toBe("- view app_placement\n");
+  await until("the router has the app that the view hid", async () =>
+    (await (await fleet.host("global-1").fetch("/v1/apps/hidden/endpoints")).text()).includes("10.0.0.2"),
+  );
 });

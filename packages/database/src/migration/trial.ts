@@ -11,6 +11,7 @@ import { UnknownRows } from "../rows/unknown-rows.js";
 import { quoteName } from "../sql/tokens.js";
 import { isFatal } from "../sqlite/sqlite-error.js";
 import { createEngineTables, readMeta, rowsTable } from "../tables/layout.js";
+import { type Publishing, unpublishedTablesWarning } from "../tables/placement-view.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
 import { schemaHistory, schemaWrite } from "../tables/schema-history.js";
 import type { SchemaPlan } from "../tables/schema-plan.js";
@@ -24,6 +25,8 @@ export interface SchemaChange {
   /** The names that the schema may remove. */
   readonly ignored: readonly string[];
   readonly author: NodeId;
+  /** If this is given, the plan warns about machine tables whose apps would not be published. */
+  readonly publishing?: Publishing | undefined;
 }
 
 export interface PlannedSchema {
@@ -42,7 +45,9 @@ const TABLES_PER_TRIAL = 32;
 export function planChange(db: Database, change: SchemaChange): PlannedSchema {
   const current = parseSchema(must(readMeta(db, "schema"), "a schema"));
   const history = schemaHistory(db);
-  const { plan, next } = nextVersion(current, history, change);
+  const { plan: changes, next } = nextVersion(current, history, change);
+  const unpublished = change.publishing && unpublishedTablesWarning(parseSchema(change.sql), change.publishing);
+  const plan = { ...changes, warnings: changes.warnings.concat(unpublished ?? []) };
   if (next === undefined) return { plan, version: history[0]?.version ?? 0, write: undefined };
   tryAll(db, current, parseSchema(next.sql));
   return { plan, version: next.version, write: schemaWrite(next) };

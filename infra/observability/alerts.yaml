@@ -262,6 +262,18 @@ groups:
             `patina apps explain APP` shows their health checks. If all the checks failed at once, look for a shared
             dependency, such as a database.
 
+      # A new machine fails until its first check succeeds, so this alert waits for longer than a usual deploy takes.
+      - alert: PatinaAppMostlyFails
+        expr: patina_mostly_failing_apps > 0
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Apps that are failing on half or more of their machines in one region: {{ $value }}."
+          description: >-
+            The remaining machines may be overloaded. `patina status` lists the apps and their hosts, and
+            `patina apps explain APP` shows their health checks. If a deploy is in progress, consider stopping it.
+
       # The API is open if api.access is not set, as in configuration files written for the first release.
       - alert: PatinaOpenApi
         expr: patina_setup_faults{fault="open-api"} == 1

@@ -16,6 +16,7 @@ const ROWS = {
     ["Regions by heartbeat status", "none", over("max", "patina_regions", "grade")],
     ["Machines by health", "none", over("max", "patina_machines", "cluster, health")],
     ["Apps with all machines failing health checks", "none", over("max", "patina_failing_apps")],
+    ["Apps with half or more of their machines failing", "none", over("max", "patina_mostly_failing_apps")],
     ["Setup issues", "none", over("sum", "patina_setup_faults")],
     ["Quarantined changes", "none", over("max", "patina_quarantined_changes")],
     ["Time until next certificate expiry", "s", over("min", "patina_certificate_expires_timestamp_seconds - time()")],

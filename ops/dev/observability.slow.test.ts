@@ -39,6 +39,7 @@ const FAULTS: Readonly<Record<string, readonly [string, string, string]>> = {
   PatinaSetupFault: ['patina_findings{fault="silent-seeds",level="warning"}', "0+0", "1+0"],
   PatinaAppDown: ["patina_down_apps{}", "0 1 0+0", "1+0"],
   PatinaAppFails: ["patina_failing_apps{}", "0 1 0+0", "1+0"],
+  PatinaAppMostlyFails: ["patina_mostly_failing_apps{}", "0 1 0+0", "1+0"],
   PatinaOpenApi: ['patina_setup_faults{fault="open-api"}', "0+0", "1+0"],
   PatinaMemberDoubled: ["patina_doubled{}", "0+0", "1+0"],
   PatinaNothingForgotten: ["patina_stable_rounds{}", "0+1", "7+0"],

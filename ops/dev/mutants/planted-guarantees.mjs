@@ -114,6 +114,13 @@ export const PLANTED_GUARANTEES = [
     test: "packages/placement/src/demotion.test.ts",
   },
   {
+    name: "status: the fleet is healthy while half of an app's machines fail",
+    file: "packages/health/src/impaired.ts",
+    from: "2 * machines.failing >=",
+    to: "2 * machines.failing >",
+    test: "regional/src/workers/health-tally.test.ts",
+  },
+  {
     name: "status: a lone survivor's dead peers are said to get no traffic",
     file: "packages/health/src/traffic.ts",
     from: '? "doubted" : "listed"',

@@ -24,6 +24,11 @@ export function countByHealth(machines: readonly ListedMachine[], before = NO_MA
   return health;
 }
 
+/** The worker of each machine that counts as failing. */
+export function failingWorkersOf(machines: readonly ListedMachine[]): string[] {
+  return machines.filter((it) => categoryOf(it) === "failing").flatMap(({ worker }) => worker ?? []);
+}
+
 /** Returns undefined for a machine that is not counted. */
 function categoryOf({ isStarted, check, reason: externalProblem }: ListedMachine): keyof AppHealth | undefined {
   // A failed check also clears `isStarted`, so only the check tells a failing machine from a stopped one.

@@ -5,7 +5,15 @@
  */
 export { AbsenceTracker, absenceOf, areAutoRemoved, areAllRemoved, type AbsentHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
-export { type AppHealth, CAUSE_TEXTS, countByHealth, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
+export {
+  type AppHealth,
+  CAUSE_TEXTS,
+  countByHealth,
+  failingWorkersOf,
+  HEALTHS,
+  isAllFailing,
+  NO_MACHINES,
+} from "./app-health.js";
 export { KubernetesLeases, type Holders, isLeaseOverdue, POD_GRACE_MINUTES } from "./cluster-leases.js";
 export { clusterOfSource, NO_WORKER, rowPrefix, prefixesWithoutLiveLease, sourceOfCluster } from "./lease-coverage.js";
 export { UnconfirmedWorkerDetector } from "./confirmation.js";

@@ -96,10 +96,19 @@ function acceptsCredential({ state, refusal }: AgentFacts): boolean {
   return hasResponded && refusal === undefined;
 }
 
+/** The coordinator reports these for its whole region. Its own host may have no part in them, so it is not named. */
+export const REGION_WIDE: readonly string[] = [
+  "failing-apps",
+  "hidden-machines",
+  "abandoned-rows",
+] satisfies FindingName[];
+
 /** Labels the findings that the agent reports about itself with its cluster and name. */
 export function selfReportedFindings(cluster: string, facts: AgentFacts): Finding[] {
   const { name: agent, agents: agentCount = 1, reported = [] } = facts;
   return reported.map(({ name, severity, text }) => {
+    if (REGION_WIDE.includes(name))
+      return findingOf(name, cluster, { severity, detail: text, text: `${cluster}: ${text}` });
     const who = agentCount === 1 ? agent : `${agent} and ${count(agentCount - 1, "other")}`;
     const details = { agent, severity, count: agentCount, detail: text, text: `${cluster} ${who}: ${text}` };
     // A region's drain is reported by a single worker, but the title should name the region.

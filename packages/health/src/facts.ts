@@ -6,7 +6,7 @@
  * A fleet has one cluster of agents per region, and a cluster of routers (the global tier), which index where apps run.
  * Each cluster saves backups, called checkpoints, in an object store. A finding is a health warning.
  */
-import type { ChangedMachines } from "@patina/endpoints";
+import type { AppHealth, ChangedMachines } from "@patina/endpoints";
 import type { Severity } from "./kinds.js";
 
 export const GLOBAL = "global";
@@ -86,10 +86,30 @@ export interface EmptiedApps {
   readonly unchecked: readonly { readonly region: string; readonly reason: string }[];
 }
 
+/** An app that has failing or unreachable machines in one region. */
+export interface ImpairedApp {
+  readonly app: string;
+  readonly machines: AppHealth;
+  /** The first few of the `workerCount` workers on which the app is failing. */
+  readonly workers: readonly string[];
+  readonly workerCount: number;
+}
+
+/** The apps that a region still serves, although half or more of their machines there are failing. */
+export interface MostlyFailingApps {
+  readonly count: number;
+  /** The few worst apps. */
+  readonly first: readonly (ImpairedApp & { readonly region: string })[];
+  /** False if a region may have more such apps than it lists. */
+  readonly isWhole: boolean;
+}
+
 /** The unhealthy apps of the whole fleet. */
 export interface UnhealthyApps {
   /** Routers of 0.4.0 do not send this field. */
   readonly emptied?: EmptiedApps;
+  /** Routers of 0.5.0 do not send this field. */
+  readonly mostlyFailing?: MostlyFailingApps;
   /** The apps that have no healthy machine in any region. */
   readonly down: Apps;
   /** The apps that have no healthy machine in some region, but are served by another. */
@@ -115,6 +135,7 @@ export interface ClusterFacts {
    */
   readonly hurt?: (Apps & { readonly isWhole: boolean }) | undefined;
   readonly emptied?: EmptiedApps | undefined;
+  readonly mostlyFailing?: MostlyFailingApps | undefined;
   /** Why empty agents are waiting instead of restoring their data. They leave this reason in the object store. */
   readonly waiting?: string | undefined;
   /** A restore that a running agent sees in the store, but from which the agents have not restarted yet. */

@@ -5,6 +5,7 @@
  * anything.
  */
 export { adviceOf, clusterFlag, remedyIn, shellWord } from "./advice.js";
+export { REGION_WIDE } from "./agent-findings.js";
 export { causeText } from "./app-findings.js";
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
 export { isOfBackup } from "./causes.js";
@@ -25,9 +26,18 @@ export {
   type EmptiedApps,
   type FleetFacts,
   GLOBAL,
+  type ImpairedApp,
   type UnhealthyApps,
 } from "./facts.js";
 export { APPS, type Finding, nextStepOf, runbookIn, flattenFindings, workerOf } from "./finding.js";
+export {
+  failingText,
+  healthyText,
+  IMPAIRED_APPS_MAX,
+  isMostlyFailing,
+  needsFailingNote,
+  summariseMostlyFailing,
+} from "./impaired.js";
 export { judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";

@@ -1,6 +1,7 @@
 /** What the judge finds, in which order, and which findings it shows as one. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { REGION_WIDE } from "./agent-findings.js";
 import { appStateOf, tallyOf } from "./app-states.js";
 import type { AgentFacts, ClusterFacts, UnhealthyApps } from "./facts.js";
 import { flattenFindings } from "./finding.js";
@@ -130,7 +131,11 @@ test("no finding is lost or goes below a milder one", () => {
     const reporting = said.map(([it, text], n) => saying(`w${n}`, it, text));
     const findings = judgeFleet({ clusters: [asked("iad", reporting), asked("syd", [isLost ? silent("s") : WELL])] });
     const all = flattenFindings(findings);
-    expect(reporting.filter((it) => !all.some(({ subject }) => subject === it.name))).toEqual([]);
+    const missing = said.filter(([kind, text], n) => {
+      const subject = REGION_WIDE.includes(kind) ? "iad" : `w${n}`;
+      return !all.some((it) => it.subject === subject && it.name === kind && it.detail === text);
+    });
+    expect(missing).toEqual([]);
     for (const { severity, effects } of all)
       for (const effect of effects)
         expect(SEVERITIES.indexOf(effect.severity)).toBeGreaterThanOrEqual(SEVERITIES.indexOf(severity));
@@ -204,3 +209,12 @@ test("the judge claims no more about apps than is known", () => {
     titleOf(silent("a"), { down: NONE, degraded: lost, uncounted: ["fra"] }),
   ]).toEqual(["1 app is down", "1 app may be down", "At least 1 app is down in one region or more"]);
 });
+
+test.for(["failing-apps", "hidden-machines", "abandoned-rows"] as const)(
+  "%s does not blame the coordinator",
+  (name) => {
+    const findings = judgeFleet({ clusters: [asked("iad", [saying("iad-3", name), saying("iad-4", name)])] });
+    expect(findings).toMatchObject([{ name, subject: "iad", text: `iad: ${name}` }]);
+    expect(JSON.stringify(findings)).not.toContain("iad-3");
+  },
+);

@@ -9,6 +9,7 @@ import { findingsOfCluster } from "./conditions.js";
 import { emptiedAppFindings } from "./emptied.js";
 import { type FleetFacts, GLOBAL } from "./facts.js";
 import { type Finding, findingOf } from "./finding.js";
+import { mostlyFailingFindings } from "./impaired.js";
 import { KINDS } from "./kinds.js";
 import { routerPlacementFindings } from "./router-placement.js";
 import { withFailover } from "./traffic.js";
@@ -22,13 +23,15 @@ export function judgeFleet(fleet: FleetFacts): Finding[] {
   const clusterFindings = sortedClusterFindings(fleet);
   const problems = clusterFindings.filter(({ severity }) => severity === "problem");
   const warningsAndNotes = clusterFindings.slice(problems.length);
-  // An emptied app has just lost its last endpoint. A platform that scales apps to zero always has some, so they must
-  // not push a problem off the first screen.
-  const emptiedApps = [
+  // A platform that is always deploying, or that scales apps to zero, always has some of these notes, so they must not
+  // push a problem off the first screen.
+  const appNotes = [
+    ...mostlyFailingFindings(GLOBAL, fleet.hurt?.mostlyFailing),
+    ...fleet.clusters.flatMap(({ cluster, mostlyFailing }) => mostlyFailingFindings(cluster, mostlyFailing)),
     ...emptiedAppFindings(GLOBAL, fleet.hurt?.emptied),
     ...fleet.clusters.flatMap(({ cluster, emptied }) => emptiedAppFindings(cluster, emptied)),
   ];
-  return [...unhealthyAppFindings(fleet), ...problems, ...emptiedApps, ...warningsAndNotes];
+  return [...unhealthyAppFindings(fleet), ...problems, ...appNotes, ...warningsAndNotes];
 }
 
 /** The findings about clusters and their agents, most severe first. Each has those that it causes nested under it. */

@@ -4,7 +4,7 @@
  *
  *   problem   Traffic or data is affected. `status` fails, and the dashboard is red.
  *   warning   Apps are unhealthy, or the fault will matter at the next restart or failure.
- *   note      An operator did this on purpose but could forget it, or some information is missing.
+ *   note      An operator did this on purpose but could forget it, an app is partly failing, or information is missing.
  */
 export const SEVERITIES = ["problem", "warning", "note"] as const;
 export type Severity = (typeof SEVERITIES)[number];
@@ -149,6 +149,8 @@ const OTHERS = {
   "degraded-apps":       ["warning", "is served only by other regions", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints",
                           "Their traffic goes to other regions, which may be slower"],
   "hurt-apps":           ["warning", "has no healthy machine", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints", REGIONAL],
+  "mostly-failing-apps": ["note",    "is failing on half or more of its machines", "List them with `patina apps list`", "guide/operate/monitoring.md#the-health-of-apps",
+                          "The remaining machines receive more traffic, and may be overloaded"],
   "emptied-apps":        ["note",    "lost its last endpoint", "See what changed with `patina timeline`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints",
                           "Requests to an app without endpoints fail. If you scaled it to zero on purpose, no action is needed"],
   "uncounted-apps":      ["note",    "has not finished checking its apps", "Run `patina status` again in a minute", "guide/operate/monitoring.md#the-health-of-apps", UNKNOWN],

@@ -3,6 +3,7 @@
  * cluster report an expiring token, a failing store or a schema conflict in the same words. The operator then sees one
  * entry, such as "iad iad-1, iad-2, iad-3: …", with the original findings nested under it as its `effects`.
  */
+import { REGION_WIDE } from "./agent-findings.js";
 import { type Finding, findingOf, titleOf } from "./finding.js";
 import { type FindingName, kindOf } from "./kinds.js";
 import { abbreviatedList } from "./words.js";
@@ -23,6 +24,8 @@ export function mergeRepeats(findings: readonly Finding[]): Finding[] {
     else group.push(finding);
   }
   return [...groups.values()].flatMap((group) => {
+    // In a divided region, each side has a coordinator.
+    if (REGION_WIDE.includes(group[0].name)) return group[0];
     const separateMax = group[0].name === UNREACHABLE_AGENT ? SEPARATE_UNREACHABLE_MAX : 1;
     return group.length <= separateMax ? group : mergeGroup(group);
   });

@@ -111,10 +111,14 @@ export interface MachineSources {
   /** The number of machines by health. Undefined unless this agent counts them for its region. */
   readonly machines: () => Readonly<Record<string, number>> | undefined;
   readonly failingApps: () => number;
+  readonly mostlyFailingApps: () => number;
 }
 
 /** No label names an app, so the number of series does not grow with a region. */
-export function addMachineGauges(registry: Registry, { machines, failingApps }: MachineSources): void {
+export function addMachineGauges(
+  registry: Registry,
+  { machines, failingApps, mostlyFailingApps }: MachineSources,
+): void {
   new Gauge({
     name: "patina_machines",
     help: "The region's machines that are meant to serve, by health: passing, failing or silent. One agent of each region counts them.",
@@ -128,6 +132,12 @@ export function addMachineGauges(registry: Registry, { machines, failingApps }: 
   const help =
     "Apps with failing machines and no healthy machine in the region. One agent counts them, and the others report 0.";
   addGauge(registry, "patina_failing_apps", help, failingApps);
+  addGauge(
+    registry,
+    "patina_mostly_failing_apps",
+    "Apps that are failing on half or more of their machines in the region. One agent counts them, and the others report 0.",
+    mostlyFailingApps,
+  );
 }
 
 function addGauge(registry: Registry, name: string, help: string, value: () => number): void {

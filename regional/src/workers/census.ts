@@ -13,6 +13,7 @@ import {
   AppTrouble,
   type EndpointRules,
   countByHealth,
+  failingWorkersOf,
   listMachines,
   NO_MACHINES,
 } from "@patina/endpoints";
@@ -130,6 +131,7 @@ export class Census {
   *#count(app: string): Generator<"counted-page", void> {
     const { daemon, availability, rules } = this.#inputs;
     let health = NO_MACHINES;
+    const failingWorkers = new Set<string>();
     const trouble = new AppTrouble(); // Collects why the app is unhealthy, if it is.
     for (const instances of scanInstances(daemon.database, app, PAGE_ROWS)) {
       // Moves between regions are ignored here, because resolving them needs the whole app. Each region counts the rows
@@ -137,11 +139,13 @@ export class Census {
       const reasonsToAvoid = availability.reasonsToAvoid(instances, workerColumns(daemon.database));
       // The health functions take a region's machines, so each page is passed as a nameless region.
       const page = { region: "", instances, ...reasonsToAvoid };
-      health = countByHealth(listMachines([page], rules), health); // Adds this page to the counts so far.
+      const machines = listMachines([page], rules);
+      for (const worker of failingWorkersOf(machines)) failingWorkers.add(worker);
+      health = countByHealth(machines, health); // Adds this page to the counts so far.
       trouble.add(page, rules);
       yield "counted-page";
     }
-    this.tally.record(app, health, trouble.cause);
+    this.tally.record(app, health, trouble.cause, [...failingWorkers]);
   }
 
   /** Whether the count is up to date, apart from at most `toleratedApps` recently changed apps. */
@@ -152,7 +156,7 @@ export class Census {
 
   get unhealthyApps(): UnhealthyApps {
     const { byCause, isTruncated } = this.tally.unhealthyApps();
-    return { byCause, isWhole: !isTruncated && this.isUpToDate(LAGGING_APPS_MAX) };
+    return { byCause, isWhole: !isTruncated && this.isUpToDate(LAGGING_APPS_MAX), impaired: this.tally.impairedApps() };
   }
 
   /** Undefined until every app has been counted. */

@@ -7,7 +7,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Daemon } from "@patina/daemon";
-import { shellWord } from "@patina/health";
+import { failingText, shellWord } from "@patina/health";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySecondsWithoutOverlap, inSlices, monotonicMs } from "@patina/system";
 import { addMachineGauges } from "@patina/telemetry";
@@ -106,11 +106,13 @@ function registerMetricsAndFinding(daemon: Daemon, census: () => Census | undefi
   addMachineGauges(daemon.metrics.registry, {
     machines: () => census()?.totals,
     failingApps: () => census()?.tally.failingApps().length ?? 0,
+    mostlyFailingApps: () => census()?.tally.countMostlyFailing() ?? 0,
   });
   daemon.watchFinding("failing-apps", () => {
     const apps = census()?.tally.failingApps() ?? [];
+    const named = apps.map((it) => `${it.app} (${failingText(it)})`);
     return apps[0] === undefined
       ? undefined
-      : `every machine of these apps is failing its health checks in this region: ${joinNames(apps, ", ")}. See why with \`patina apps explain ${shellWord(apps[0])}\``;
+      : `every machine of these apps is failing its health checks in this region: ${joinNames(named, ", ")}. See why with \`patina apps explain ${shellWord(apps[0].app)}\``;
   });
 }

@@ -1,18 +1,21 @@
 /**
  * Holds the results of the health census, which counts a region's machines app by app. Recording an app replaces its
- * earlier counts, and adjusts the region's totals by the difference. It also keeps two lists of apps:
+ * earlier counts, and adjusts the region's totals by the difference. It also keeps three lists of apps:
  *
  * - An app is _unhealthy_ if it is meant to serve but has no healthy machine, whatever the cause.
  * - An app is _failing_ if it has no healthy machine, and at least one machine is failing its health checks.
+ * - An app is _impaired_ if any of its machines is failing or unreachable.
  */
 import { appNameProblem } from "@patina/base";
 import { UNHEALTHY_APPS_MAX } from "@patina/contract";
 import { type AppHealth, type Cause, HEALTHS, isAllFailing, NO_MACHINES } from "@patina/endpoints";
+import { IMPAIRED_APPS_MAX, type ImpairedApp, isMostlyFailing, needsFailingNote } from "@patina/health";
 
 /**
  * How long an app must be failing before it is reported, because every new app fails until its first check succeeds.
  */
 const WARN_AFTER_MS = 15_000;
+const WORKERS_NAMED_MAX = 3;
 
 export class HealthTally {
   readonly totals = { ...NO_MACHINES };
@@ -22,17 +25,24 @@ export class HealthTally {
   readonly #failingSinceMs = new Map<string, number>();
   /** Why each unhealthy app has no healthy machine. */
   readonly #unhealthy = new Map<string, Cause>();
+  readonly #impaired = new Map<string, ImpairedApp>();
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
   /** `cause` says why the app is unhealthy, and is undefined if it is not. */
-  record(app: string, health: AppHealth, cause: Cause | undefined): void {
+  record(app: string, health: AppHealth, cause: Cause | undefined, failingWorkers: readonly string[]): void {
     const before = this.#byApp.get(app) ?? NO_MACHINES;
     for (const kind of HEALTHS) this.totals[kind] += health[kind] - before[kind];
     if (HEALTHS.some((kind) => health[kind] > 0)) this.#byApp.set(app, health);
     else this.#byApp.delete(app);
+
+    if (health.failing + health.silent === 0) this.#impaired.delete(app);
+    else {
+      const workers = failingWorkers.toSorted().slice(0, WORKERS_NAMED_MAX);
+      this.#impaired.set(app, { app, machines: health, workers, workerCount: failingWorkers.length });
+    }
 
     if (!isAllFailing(health)) this.#failingSinceMs.delete(app);
     else if (!this.#failingSinceMs.has(app)) this.#failingSinceMs.set(app, this.#nowMs());
@@ -59,9 +69,29 @@ export class HealthTally {
     return { byCause, isTruncated: false };
   }
 
+  /** If there are too many, this keeps those that `status` names, and then those that no other list has. */
+  impairedApps(): ImpairedApp[] {
+    const noted: ImpairedApp[] = [];
+    const serving: ImpairedApp[] = [];
+    const unhealthy: ImpairedApp[] = [];
+    for (const entry of this.#impaired.values()) {
+      const others = entry.machines.passing > 0 ? serving : unhealthy;
+      const group = needsFailingNote(entry) ? noted : others;
+      if (group.length < IMPAIRED_APPS_MAX && appNameProblem(entry.app) === undefined) group.push(entry);
+    }
+    return [...noted, ...serving, ...unhealthy].slice(0, IMPAIRED_APPS_MAX);
+  }
+
+  /** Includes apps whose machines all fail, so that a flapping last machine does not restart the alert's timer. */
+  countMostlyFailing(): number {
+    return [...this.#impaired.values()].filter(({ machines }) => isMostlyFailing(machines)).length;
+  }
+
   /** The apps that have been failing for at least `WARN_AFTER_MS`. */
-  failingApps(): string[] {
+  failingApps(): ImpairedApp[] {
     const latestMs = this.#nowMs() - WARN_AFTER_MS;
-    return [...this.#failingSinceMs].flatMap(([app, sinceMs]) => (sinceMs <= latestMs ? app : []));
+    return [...this.#failingSinceMs].flatMap(([app, sinceMs]) =>
+      sinceMs <= latestMs ? (this.#impaired.get(app) ?? []) : [],
+    );
   }
 }

@@ -5,7 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import { type Answer, API, HEALTH_FILTERS, HEALTH_GROUPS } from "@patina/contract";
-import { ago, type AppState, causeText, changedText, shellWord, uncheckedText } from "@patina/health";
+import { ago, type AppState, causeText, changedText, healthyText, shellWord, uncheckedText } from "@patina/health";
 import { findFleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -99,5 +99,10 @@ function rowOf({ app, regions, health, emptied }: Page["apps"][number]): string[
   const causes = regions.flatMap(({ region, cause }) =>
     cause === undefined ? [] : `in ${region}, ${causeText(cause)}`,
   );
-  return [app, places.join(" "), COLOURS[health](health) + (causes.length === 0 ? "" : `: ${causes.join("; ")}`)];
+  const counts = regions.flatMap(({ region, cause, machines }) =>
+    cause === undefined && machines !== undefined ? `${healthyText(machines)} in ${region}` : [],
+  );
+  const details = [...causes, ...counts].join("; ");
+  if (details === "") return [app, places.join(" "), COLOURS[health](health)];
+  return [app, places.join(" "), health === "healthy" ? pc.yellow(details) : `${COLOURS[health](health)}: ${details}`];
 }

@@ -5,7 +5,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { byUrgency, type ClusterFacts, summariseEmptied, tallyOf } from "@patina/health";
+import { byUrgency, type ClusterFacts, summariseEmptied, summariseMostlyFailing, tallyOf } from "@patina/health";
 import type { FleetAgent } from "@patina/operator";
 import type { ClusterStatus } from "./status-cluster.js";
 
@@ -20,7 +20,10 @@ export async function fleetAppHealth(agents: readonly FleetAgent[]) {
 }
 
 /** Asks the region's agents that are `up`. Returns no facts if there are none, or if they deny this user access. */
-export async function regionAppHealth({ up, facts }: ClusterStatus): Promise<Pick<ClusterFacts, "hurt" | "emptied">> {
+export async function regionAppHealth({
+  up,
+  facts,
+}: ClusterStatus): Promise<Pick<ClusterFacts, "hurt" | "emptied" | "mostlyFailing">> {
   if (up.length === 0 || facts.refusal !== undefined) return {};
   const [hurt, emptied] = await Promise.all([
     firstResponse(up, async (client) => client.call(API.listHurtApps)),
@@ -35,6 +38,7 @@ export async function regionAppHealth({ up, facts }: ClusterStatus): Promise<Pic
   const unchecked = whyUnchecked === undefined ? [] : [{ region: facts.cluster, reason: whyUnchecked }];
   return {
     hurt: { ...tallyOf(facts.cluster, byCause), isWhole },
+    mostlyFailing: summariseMostlyFailing([[facts.cluster, hurt?.impaired]]),
     emptied: { ...summariseEmptied(emptiedApps.sort(byUrgency)), isWhole: emptied?.isWhole ?? true, unchecked },
   };
 }

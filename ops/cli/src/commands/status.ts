@@ -67,9 +67,9 @@ async function status(options: StatusFlags): Promise<void> {
 /** Builds a cluster's entry in `-o json`. */
 function clusterJson(figures: ClusterFigures, rootCauses: readonly Finding[], causesAndEffects: readonly Finding[]) {
   const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
-  // Leave out `emptied-apps`, the finding for apps that recently lost their last endpoint. Scripts treat every entry of
-  // `warnings` as something to fix, so they would fail whenever an app is scaled to zero on purpose.
-  const toFix = causesAndEffects.filter((it) => isInCluster(it) && it.name !== "emptied-apps");
+  // Leave out the notes about apps. Scripts treat every entry of `warnings` as something to fix, so they would fail
+  // whenever an app is scaled to zero on purpose, or a deploy's new machines are still starting.
+  const toFix = causesAndEffects.filter((it) => isInCluster(it) && !(it.subject === APPS && it.severity === "note"));
   const problems = toFix.filter(({ severity }) => severity === "problem").map(({ text }) => text);
   const warnings = toFix.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
   return { ...figures, problems, warnings, findings: rootCauses.filter(isInCluster) };

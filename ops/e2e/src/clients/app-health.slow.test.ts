@@ -100,7 +100,7 @@ test("any number of failing machines is counted, and an app whose checks all fai
   const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
   await expect
     .poll(status, SOON)
-    .toContain("every machine of these apps is failing its health checks in this region: web");
+    .toContain("iad: every machine of these apps is failing its health checks in this region: web (failing on iad-1)");
   expect(await status()).toContain("1 app is down: web (in iad, health checks are failing)");
   await expect
     .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)
@@ -114,6 +114,10 @@ test("any number of failing machines is counted, and an app whose checks all fai
   for (const id of ["web-1", "web-99"]) await put(`service/maintenance/${id}?enable=true`);
   await expectCounts(1, MACHINES - 3, 0);
   expect(await worker.metric("patina_failing_apps")).toBe(0);
+  expect(await worker.metric("patina_mostly_failing_apps")).toBe(1);
+  const counts = `1 of ${MACHINES - 2} healthy in iad`;
+  await expect.poll(status, SOON).toContain(`web (${counts}, failing on iad-1)`);
+  expect(await outputOf(fleet.patina("apps", "list"))).toContain(counts);
   const explained = async (): Promise<string> => outputOf(fleet.patina("apps", "explain", "web", "--near", "iad"));
   await expect.poll(explained, SOON).toContain(`1 of ${MACHINES - 2}`);
 

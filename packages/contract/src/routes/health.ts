@@ -7,13 +7,13 @@
  * API calls an app `hurt` if it is down or degraded, and `emptied` if it has recently lost its last endpoint.
  */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
-import { APP_STATES } from "@patina/health";
+import { APP_STATES, IMPAIRED_APPS_MAX } from "@patina/health";
 import { z } from "zod";
 import { flag, oneOf, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
-import { emptiedApp, hurtApps, severity } from "../shapes/health.js";
-import { strings } from "../shapes/values.js";
+import { emptiedApp, hurtApps, impairedApp, machineCounts, severity } from "../shapes/health.js";
+import { NEWER, strings } from "../shapes/values.js";
 
 /** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
 export const UNHEALTHY_APPS_MAX = 20_000;
@@ -73,7 +73,10 @@ export const healthRoutes = declare({
     },
     answer: named("AppHealth", () => {
       const cause = z.string().optional().describe("Why the app has no healthy machine in this region.");
-      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause }));
+      const machines = machineCounts()
+        .optional()
+        .describe(`Present if the region reports failing or unreachable machines. ${NEWER}`);
+      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause, machines }));
       return z.object({
         total: z.int(),
         hurt: hurtApps(),
@@ -100,6 +103,10 @@ export const healthRoutes = declare({
       z.object({
         byCause: z.record(z.string(), strings()).describe(`Up to ${UNHEALTHY_APPS_MAX} apps in all.`),
         isWhole: z.boolean().describe("False if the list was truncated, or if the agent is still counting."),
+        impaired: z
+          .array(impairedApp())
+          .optional()
+          .describe(`Up to ${IMPAIRED_APPS_MAX} apps that have failing or unreachable machines. ${NEWER}`),
       }),
     ),
   },

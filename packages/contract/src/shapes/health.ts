@@ -58,6 +58,31 @@ const emptiedApps = named("EmptiedApps", () =>
   }),
 );
 
+export const machineCounts = named("MachineCounts", () =>
+  z.object({
+    passing: z.int(),
+    failing: z.int(),
+    silent: z.int().describe("Machines whose worker or registrar is unreachable."),
+  }),
+);
+
+export const impairedApp = named("ImpairedApp", () =>
+  z.object({
+    app: z.string(),
+    machines: machineCounts(),
+    workers: strings().describe("The first few workers on which the app is failing."),
+    workerCount: z.int().describe("The number of workers on which the app is failing."),
+  }),
+);
+
+const mostlyFailingApps = named("MostlyFailingApps", () =>
+  z.object({
+    count: z.int(),
+    first: z.array(z.object({ ...impairedApp().shape, region: z.string() })).describe("The few worst ones."),
+    isWhole: z.boolean().describe("False if a region has reached a limit, so that the count may be too low."),
+  }),
+);
+
 export const hurtApps = named("HurtApps", () =>
   z.object({
     down: someApps().describe("Apps that should be running, but have no healthy machine in any region."),
@@ -65,6 +90,9 @@ export const hurtApps = named("HurtApps", () =>
     emptied: emptiedApps()
       .optional()
       .describe(`Apps that have lost their last endpoint in the past 15 minutes. ${NEWER}`),
+    mostlyFailing: mostlyFailingApps()
+      .optional()
+      .describe(`Apps that a region still serves, although half or more of their machines there are failing. ${NEWER}`),
     uncounted: strings().describe("Regions whose unhealthy apps are not all known, so both counts may be too low."),
   }),
 );

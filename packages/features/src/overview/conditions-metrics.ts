@@ -10,6 +10,7 @@ import {
   type Finding,
   judgeFleet,
   reportedIn,
+  summariseMostlyFailing,
   tallyOf,
   flattenFindings,
 } from "@patina/health";
@@ -37,6 +38,7 @@ export function registerConditionsGauge(daemon: Daemon, cluster: string, extraFa
         ...ownFacts(daemon, cluster),
         // `tallyOf` counts the unhealthy apps. `isWhole` is false if the lists of those apps are incomplete.
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
+        mostlyFailing: summariseMostlyFailing([[cluster, hurt?.impaired]]),
       };
       const findings = judgeFleet({ clusters: [ownCluster, ...regions] });
       for (const { name, severity, cluster: about, count } of individualFindings(findings)) {

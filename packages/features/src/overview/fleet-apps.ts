@@ -6,7 +6,16 @@
  * The work is done only on request; it writes nothing to the index, and subscribes to no app.
  */
 import type { API, GivenAnswer } from "@patina/contract";
-import { type AppPlace, appStateOf, AppTally, type UnhealthyApps } from "@patina/health";
+import type { AppHealth } from "@patina/endpoints";
+import {
+  type AppPlace,
+  appStateOf,
+  AppTally,
+  needsFailingNote,
+  summariseMostlyFailing,
+  type UnhealthyApps,
+} from "@patina/health";
+import type { RegionUnhealthyApps } from "../overview-documents.js";
 import { groupOf, namesForPage } from "./app-paging.js";
 import type { AppsQuestion } from "./apps-question.js";
 import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
@@ -28,6 +37,10 @@ interface HealthCount {
   readonly hurt: UnhealthyApps;
   /** Why each unhealthy app is unhealthy, by region and then by app. */
   readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
+  /** The machine counts of the apps that have failing or unreachable machines, by region and then by app. */
+  readonly machines: ReadonlyMap<string, ReadonlyMap<string, AppHealth>>;
+  /** The apps that a region still serves, although half or more of their machines there are failing. */
+  readonly mostlyFailing: readonly string[];
   /** The names of the down apps, sorted. */
   readonly down: readonly string[];
   /** The names of the degraded apps, sorted. */
@@ -60,10 +73,18 @@ export class FleetApps {
     this.#source.index.assertLoaded();
     const counted = await this.#recentCount(RECENT_MS); // Waits up to ten seconds for a new count.
     const { limit, app: only } = question;
+    // Mostly failing apps match no filter, but the full list has them near its top, among the degraded apps.
+    const groups =
+      question.health === undefined
+        ? { ...counted, degraded: [...new Set([...counted.degraded, ...counted.mostlyFailing])].sort() }
+        : counted;
     // `namesForPage` returns one name more than `limit` if there is a next page.
-    const names = only === undefined ? await namesForPage(question, counted, this.#source.map) : [only];
+    const names = only === undefined ? await namesForPage(question, groups, this.#source.map) : [only];
     const apps = names.slice(0, limit).map((app) => {
-      const regions = this.#regionsWithCauses(app, counted.causes);
+      const regions = this.#regionsWithCauses(app, counted.causes).map((place) => ({
+        ...place,
+        machines: counted.machines.get(place.region)?.get(app),
+      }));
       const emptied = counted.emptied?.get(app);
       // An emptied app has just lost its last endpoint. It is shown as not running (`standby`), even if the index still
       // lists it as serving.
@@ -77,7 +98,7 @@ export class FleetApps {
       // Leave out apps without regions, except in the list of emptied apps, which may have left the index.
       apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
       next,
-      nextGroup: next === null ? undefined : groupOf(next, question, counted),
+      nextGroup: next === null ? undefined : groupOf(next, question, groups),
     };
   }
 
@@ -96,6 +117,8 @@ export class FleetApps {
     return {
       hurt: { down: none, degraded: none, uncounted: this.#source.indexedRegions() },
       causes: new Map(),
+      machines: new Map(),
+      mostlyFailing: [],
       down: [],
       degraded: [],
     };
@@ -142,9 +165,11 @@ export class FleetApps {
       down: down.tally.apps,
       degraded: degraded.tally.apps,
       ...(emptied && { emptied: emptied.summary }),
+      mostlyFailing: summariseMostlyFailing([...lists].map(([region, list]) => [region, list?.impaired] as const)),
       uncounted,
     };
-    return { hurt, causes, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
+    const impaired = await indexImpaired(lists, names);
+    return { hurt, causes, ...impaired, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
   }
 
   /**
@@ -161,4 +186,22 @@ export class FleetApps {
     }
     return [...places.values()];
   }
+}
+
+/** The `unhealthy` apps already have a place in the list, so they are left out of `mostlyFailing`. */
+async function indexImpaired(
+  lists: ReadonlyMap<string, RegionUnhealthyApps | undefined>,
+  unhealthy: ReadonlySet<string>,
+): Promise<Pick<HealthCount, "machines" | "mostlyFailing">> {
+  const machines = new Map<string, Map<string, AppHealth>>();
+  const mostlyFailing = new Set<string>();
+  for (const [region, list] of lists) {
+    const machinesByApp = new Map<string, AppHealth>();
+    machines.set(region, machinesByApp);
+    await forEachInBatches(list?.impaired ?? [], (entry) => {
+      machinesByApp.set(entry.app, entry.machines);
+      if (needsFailingNote(entry) && !unhealthy.has(entry.app)) mostlyFailing.add(entry.app);
+    });
+  }
+  return { machines, mostlyFailing: [...mostlyFailing] };
 }

@@ -2,7 +2,7 @@
  * The dashboard's list of apps with their health, worst first. It appears on the fleet view and in search results.
  * Searching, filtering and paging all happen on the router, so the list works even for a million apps.
  */
-import { causeText } from "@patina/health";
+import { causeText, healthyText } from "@patina/health";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
@@ -70,6 +70,11 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
 function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["apps"][number] }): JSX.Element {
   // A region has a `cause` only if the app is unhealthy there.
   const unhealthyFirst = regions.toSorted((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined));
+  const counts = regions.flatMap(({ region, cause, machines }) => {
+    if (cause !== undefined || machines === undefined) return [];
+    return regions.length === 1 ? healthyText(machines) : `${healthyText(machines)} in ${region}`;
+  });
+  const showsState = health === "healthy" ? counts.length === 0 : health !== "standby";
   return (
     <li>
       <a data-row href={appPath(app)}>
@@ -88,8 +93,11 @@ function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["app
       {emptied ? (
         <Badge tone="warn" word="no endpoints" />
       ) : (
-        health !== "standby" && <Badge tone={APP_TONES[health]} word={health} />
+        showsState && <Badge tone={APP_TONES[health]} word={health} />
       )}
+      {counts.slice(0, REGIONS_SHOWN).map((word) => (
+        <Badge tone="warn" word={word} />
+      ))}
     </li>
   );
 }

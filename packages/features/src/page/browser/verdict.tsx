@@ -85,6 +85,7 @@ function linkTargetOf({
   subject,
   count,
 }: Finding): readonly [address: string, words: string] | undefined {
+  if (name === "mostly-failing-apps") return undefined; // The list below the headline begins with these apps.
   if (subject === APPS) return [`${FLEET}?health=${APP_FILTERS[name] ?? "unhealthy"}`, "List the apps"];
   if (cluster === GLOBAL) return undefined;
   const worker = workerOf(subject);

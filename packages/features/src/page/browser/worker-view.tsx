@@ -3,7 +3,7 @@
  * its machines. In the API's report, a machine's `standing` is `passing`, `idle` (not started), or the reason why it is
  * unhealthy. This file also has the list of workers in search results.
  */
-import { causeText, factsOfRegion, judgeFleet, workerOf } from "@patina/health";
+import { abbreviatedList, causeText, factsOfRegion, judgeFleet, REGION_WIDE, workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.js";
 import { count, duration, number } from "../format.js";
@@ -14,6 +14,7 @@ import { type Tone, TONE_ORDER, WORKER_STATES } from "./tones.js";
 import { Verdict } from "./verdict.js";
 
 const EVERY_MS = 2000;
+const APPS_NAMED_MAX = 5;
 
 export function WorkerView({ region, worker }: { region: RegionOverview; worker: string }): JSX.Element {
   const polled = usePolled<WorkerReport>(
@@ -32,14 +33,17 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
     ({ name, state }) => workerOf(name) === worker && (state === "silent" || state === "stopped"),
   );
   const workerFacts = { name: worker, state: reasons.length > 0 ? "unready" : "running", reasons, reported } as const;
-  const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absentHosts, workerFacts] }] });
+  const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absentHosts, workerFacts] }] }).filter(
+    ({ name }) => !REGION_WIDE.includes(name),
+  );
+  const failing = machines.filter(({ standing }) => standing === "failed-check");
   const passing = machines.filter(({ standing }) => standing === "passing").length;
   const expected = machines.filter(({ standing }) => standing !== "idle").length;
   return (
     <>
-      {findings.length > 0 ? (
-        <Verdict findings={findings} here={here} />
-      ) : (
+      {findings.length > 0 && <Verdict findings={findings} here={here} />}
+      {findings.length === 0 && failing.length > 0 && <FailingHeadline worker={worker} failing={failing} />}
+      {findings.length === 0 && failing.length === 0 && (
         <Headline
           tone={host?.state === "up" ? "good" : "idle"}
           title={`${worker} ${host === undefined ? "has no agent" : `is ${host.state}`}`}
@@ -74,6 +78,15 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
       </Panel>
       <Machines machines={machines} leftOut={leftOut} />
     </>
+  );
+}
+
+function FailingHeadline({ worker, failing }: { worker: string; failing: WorkerReport["machines"] }): JSX.Element {
+  const apps = [...new Set(failing.map(({ app }) => app))];
+  return (
+    <Headline tone="warn" title={`${worker} has ${count(failing.length, "failing machine")}`}>
+      Health checks are failing for {abbreviatedList(apps.slice(0, APPS_NAMED_MAX), apps.length)}.
+    </Headline>
   );
 }
 

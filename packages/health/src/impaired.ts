@@ -1,0 +1,76 @@
+/**
+ * Reports an app while it is breaking, before its last machine fails. An app is _impaired_ in a region if any of its
+ * machines there is failing or unreachable, and _mostly failing_ if at least half of them are failing. Each region is
+ * judged separately, because its callers go to its remaining machines, however many are healthy elsewhere.
+ */
+import type { AppHealth } from "@patina/endpoints";
+import { explainCommand } from "./emptied.js";
+import type { ImpairedApp, MostlyFailingApps } from "./facts.js";
+import { APPS, conjugateForCount, type Finding, findingOf } from "./finding.js";
+import { kindOf } from "./kinds.js";
+import { abbreviatedList, count, number } from "./words.js";
+
+/** The most impaired apps that a region lists. */
+export const IMPAIRED_APPS_MAX = 2000;
+const NAMED_MAX = 3;
+
+const totalOf = ({ passing, failing, silent }: AppHealth): number => passing + failing + silent;
+
+export function isMostlyFailing(machines: AppHealth): boolean {
+  return machines.failing > 0 && 2 * machines.failing >= totalOf(machines);
+}
+
+/** An app without any healthy machine has a warning instead of the note. */
+export function needsFailingNote({ machines }: ImpairedApp): boolean {
+  return machines.passing > 0 && isMostlyFailing(machines);
+}
+
+/** For example, `1 of 3 healthy`. */
+export function healthyText(machines: AppHealth): string {
+  return `${number(machines.passing)} of ${number(totalOf(machines))} healthy`;
+}
+
+/** For example, `failing on iad-1, iad-2`. */
+export function failingText({ machines, workers, workerCount }: ImpairedApp): string {
+  if (workerCount === 0) return `${number(machines.failing)} failing`;
+  return `failing on ${abbreviatedList(workers, workerCount)}`;
+}
+
+/** Summarises the regions' lists of impaired apps. An app that fails in several regions is shown with its worst. */
+export function summariseMostlyFailing(
+  lists: Iterable<readonly [region: string, impaired: readonly ImpairedApp[] | undefined]>,
+): MostlyFailingApps {
+  const healthyShare = ({ machines }: ImpairedApp): number => machines.passing / totalOf(machines);
+  const worstByApp = new Map<string, MostlyFailingApps["first"][number]>();
+  let isWhole = true;
+  for (const [region, impaired = []] of lists) {
+    const noted = impaired.filter(needsFailingNote);
+    if (noted.length >= IMPAIRED_APPS_MAX) isWhole = false;
+    for (const entry of noted) {
+      const worst = worstByApp.get(entry.app);
+      if (worst === undefined || healthyShare(entry) < healthyShare(worst))
+        worstByApp.set(entry.app, { region, ...entry });
+    }
+  }
+  const worstFirst = [...worstByApp.values()].sort(
+    (a, b) => healthyShare(a) - healthyShare(b) || (a.app < b.app ? -1 : 1),
+  );
+  return { count: worstFirst.length, first: worstFirst.slice(0, NAMED_MAX), isWhole };
+}
+
+export function mostlyFailingFindings(cluster: string, apps: MostlyFailingApps | undefined): Finding[] {
+  const worst = apps?.first[0];
+  if (apps === undefined || worst === undefined) return [];
+  const headline = `${count(apps.count, "app")} ${conjugateForCount(kindOf("mostly-failing-apps").title, apps.count)}`;
+  const named = apps.first.map((it) => `${it.app} (${healthyText(it.machines)} in ${it.region}, ${failingText(it)})`);
+  const detail = abbreviatedList(named, apps.count);
+  const finding = findingOf("mostly-failing-apps", cluster, {
+    count: apps.count,
+    apps: apps.first.map(({ app }) => app),
+    title: apps.isWhole ? headline : `At least ${headline}`,
+    detail,
+    text: `${apps.isWhole ? "" : "at least "}${headline}: ${detail}`,
+    remedy: `For details, run \`${explainCommand(worst.app)}\``,
+  });
+  return [{ ...finding, subject: APPS }];
+}

@@ -41,8 +41,7 @@ describe("in a browser", needs("chromium"), () => {
     ]);
     const page = await open("apps/web");
     await expect.poll(async () => page.innerText("main"), SOON).toContain("Proxies get 1 endpoint.");
-    const rowsWith = async (tone: string) =>
-      page.locator(`.panel:has-text("Current machines") tr:has(.${tone})`).allInnerTexts();
+    const rowsWith = async (tone: string) => page.locator(`.machines tr:has(.${tone})`).allInnerTexts();
     await expect.poll(async () => rowsWith("good")).toEqual([expect.stringMatching(/web-1[^]*10\.0\.0\.1:80/)]);
     expect(await rowsWith("idle")).toEqual([expect.stringMatching(/web-2[^]*10\.0\.0\.2:80/)]);
   });

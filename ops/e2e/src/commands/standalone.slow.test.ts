@@ -133,7 +133,7 @@ test("a worker serves every view of the page", needs("chromium"), async () => {
   await page.goto(address.href);
   const views = {
     "": /1 app is down[^]*none needed[^]*web/,
-    "apps/web": /web runs in iad[^]*iad 100 %/,
+    "apps/web": /web runs in iad[^]*Machines[^]*\d %/,
     "apps/nosuch": /nosuch has no machines[^]*patina apps explain nosuch/,
     "regions/iad": /reported by iad-1/,
     "regions/iad/workers/iad-3": /blog/,

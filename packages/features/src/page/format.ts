@@ -4,6 +4,10 @@
  */
 export { ago, count, duration, number } from "@patina/health";
 
+export function percent(share: number): string {
+  return `${Number((100 * share).toPrecision(3))} %`;
+}
+
 export function size(bytes: number): string {
   const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   return `${(bytes / 1024 ** power).toFixed(power < 2 ? 0 : 1)} ${["bytes", "KiB", "MiB", "GiB"][power]}`;

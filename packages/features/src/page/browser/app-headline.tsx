@@ -2,7 +2,7 @@
  * The headline of the dashboard's app view, such as "shop is down in fra, and runs in iad". The sentences below it give
  * the cause in each unhealthy region, the number of endpoints and unavailable machines, and the next step.
  */
-import { causeText, explainCommand, workerOf } from "@patina/health";
+import { causeText, explainCommand, isMostlyFailing, workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
 import { count } from "../format.js";
@@ -30,6 +30,7 @@ export function AppHeadline(props: {
   const serving = regions.filter(
     (it) => it.class !== "standby" && !unhealthy.some(({ region }) => region === it.region),
   );
+  const mostlyFailing = appHealth?.regions.filter((it) => it.machines && isMostlyFailing(it.machines)) ?? [];
   const unavailable = machines.filter(({ tone }) => tone === "bad");
   const doubted = endpoints?.filter(({ region, worker }) => isDoubted(fleet, region, worker)) ?? [];
   // A name in parentheses stands for regions that the agent cannot name, and that may not exist.
@@ -50,18 +51,20 @@ export function AppHeadline(props: {
     if (isUnhealthy) return `${app} is down in ${regionListText(unhealthy)}, and runs in ${regionListText(serving)}`;
     if (result === "absent") return `${app} has no machines in any region`;
     if (result === "unknown") return `The state of ${app} is unknown`;
-    return hasNoEndpoints ? `${app} has no endpoints` : `${app} runs in ${regionListText(serving)}`;
+    if (hasNoEndpoints) return `${app} has no endpoints`;
+    if (mostlyFailing.length > 0) return `${app} is partly failing in ${regionListText(mostlyFailing)}`;
+    return `${app} runs in ${regionListText(serving)}`;
   };
   return (
     <Headline tone={chooseTone()} title={chooseTitle()}>
       {unhealthy.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
       {endpoints !== undefined && endpointsText(endpoints.length, isDown)}
       {doubted.length > 0 && `That includes ${count(doubted.length, "endpoint")} whose worker is unreachable. `}
-      {unavailable.length > 0 && unavailableText(unavailable, { withReasons: unhealthy.length === 0 })}
+      {unavailable.length > 0 && unavailableText(unavailable.length)}
       {isNoneStarted && "None of its machines is started. "}
       {missing.length > 0 &&
         `The list may be incomplete${namedGaps.length > 0 ? ` for ${namedGaps.join(", ")}` : ""}. `}
-      {(isUnhealthy || hasNoEndpoints || doubted.length > 0) && (
+      {(isUnhealthy || hasNoEndpoints || mostlyFailing.length > 0 || doubted.length > 0) && (
         <span class="line">
           For the cause and the next step, run <code>{explainCommand(app)}</code>.
         </span>
@@ -87,10 +90,6 @@ function endpointsText(endpoints: number, isDown: boolean): string {
   return `Proxies get ${count(endpoints, "endpoint")}${caveat}. `;
 }
 
-function unavailableText(machines: readonly Machine[], { withReasons }: { withReasons: boolean }): string {
-  const statement = `${count(machines.length, "machine")} ${machines.length === 1 ? "is" : "are"} unavailable`;
-  if (!withReasons) return `${statement}. `;
-  const reasons = [...new Set(machines.flatMap(({ why }) => why ?? []))];
-  // A reason is worded for one machine, so "its worker" becomes "the worker".
-  return `${statement} (${reasons.join("; ").replaceAll(/\bits\b/g, "the")}). `;
+function unavailableText(machines: number): string {
+  return `${count(machines, "machine")} ${machines === 1 ? "is" : "are"} unavailable. `;
 }

@@ -14,6 +14,8 @@ import {
   REASON_TEXTS,
   rowOutOfServiceReason,
   type RegionMachines,
+  tagsOf,
+  weightOf,
 } from "@patina/endpoints";
 import type { Tone } from "./tones.js";
 
@@ -29,6 +31,8 @@ export interface Machine {
   readonly region: string;
   readonly worker: string;
   readonly address: string;
+  readonly tags: readonly string[];
+  readonly weight: number;
   /** The badge's colour. An `idle` machine is not meant to run. A `bad` machine should get traffic, but cannot. */
   readonly tone: Tone;
   /** The label of the machine's badge. */
@@ -52,18 +56,16 @@ export function machinesIn(placed: Region, rules = defaultEndpointRules): Machin
       region,
       worker: text(workerColumn),
       address: text(rules.addressColumn),
+      tags: tagsOf(row),
+      weight: weightOf(row),
     };
     const unmetColumn = firstUnmetColumn(row, rules);
     if (unmetColumn !== undefined) {
       // A registrar marks a machine as stopped when its health check fails. Such a machine is `bad`. Any other machine
       // that is not started is `idle`. `placed.out` has the region's reasons for keeping machines out of traffic.
       const why = failedCheckOutput(identity.id, placed.out, row);
-      return {
-        ...identity,
-        tone: isFailing(why) ? "bad" : "idle",
-        word: text(unmetColumn) || `no ${unmetColumn}`,
-        why,
-      };
+      if (isFailing(why)) return { ...identity, tone: "bad", word: "failing", why };
+      return { ...identity, tone: "idle", word: text(unmetColumn) || `no ${unmetColumn}`, why };
     }
     // Even a started machine may get no traffic, for example because its worker is down or drained.
     const reason = rowOutOfServiceReason(placed, row, rules);

@@ -71,7 +71,8 @@ function statusIn(
   if (health?.cause !== undefined) return { tone: "bad", word: "down" };
   if (source !== "region") return { tone: "warn", word: "last known" };
   if (expected.length === 0) return { tone: "idle", word: "no endpoints" };
-  return expected.some(isHealthy) ? { tone: "good", word: "serving" } : { tone: "bad", word: "down" };
+  if (expected.every(isHealthy)) return { tone: "good", word: "serving" };
+  return expected.some(isHealthy) ? { tone: "warn", word: "partly serving" } : { tone: "bad", word: "down" };
 }
 
 /**

@@ -4,33 +4,36 @@
  */
 import type { Answer, API } from "@patina/contract";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
-import { usePolled } from "./data.js";
+import { percent } from "../format.js";
+import { type Polled, usePolled } from "./data.js";
 import { Panel, Table } from "./parts.js";
 
-type Shares = Answer<typeof API.getShares>;
+export type Shares = Answer<typeof API.getShares>;
 
 const EVERY_MS = 2000;
 /** How many client regions are shown at first. It is small because each row polls the router separately. */
 const CALLERS_FIRST = 6;
 
-const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
-const pathOf = (app: string, near: string): string =>
-  `/v1/apps/${encodeURIComponent(app)}/shares?near=${encodeURIComponent(near)}`;
+/** Polls how the app's traffic is divided for clients in the region `near`. */
+export function useShares(app: string, near: string | undefined): Polled<Shares> {
+  return usePolled<Shares>(
+    near && `/v1/apps/${encodeURIComponent(app)}/shares?near=${encodeURIComponent(near)}`,
+    EVERY_MS,
+  );
+}
 
 /** `callers` are the client regions. Counts for `unreachable` regions may be outdated, so they are shown as unknown. */
 export function AppShares(props: {
   app: string;
   callers: readonly string[];
   unreachable: readonly string[];
+  selectedRegion: string | undefined;
+  /** The shares for clients in the selected region. */
+  shares: Shares | undefined;
+  choose: (region: string) => void;
 }): JSX.Element | null {
-  const { app, callers, unreachable } = props;
-  const [chosen, choose] = useState<string>();
-  const selectedRegion = chosen ?? callers[0];
-  const { data } = usePolled<Shares>(selectedRegion && pathOf(app, selectedRegion), EVERY_MS);
-  if (data === undefined || data.regions.length === 0) return null;
-  // Keep one example machine for each combination of region and weight.
-  const examplesByWeight = [...new Map(data.machines.map((it) => [`${it.region} ${it.weight}`, it])).values()];
+  const { app, callers, unreachable, selectedRegion, shares, choose } = props;
+  if (shares === undefined || shares.regions.length === 0) return null;
   return (
     <Panel title="Traffic split" aside="select a region for details">
       <Table
@@ -48,7 +51,7 @@ export function AppShares(props: {
       <Table
         label="Shares by region"
         head={["Region", "Healthy", `Share from ${selectedRegion}`, "Reason"]}
-        rows={data.regions}
+        rows={shares.regions}
         cells={({ region, passing, counted, share, why }) => [
           region,
           unreachable.includes(region) ? "unknown" : `${passing} of ${counted}`,
@@ -56,20 +59,12 @@ export function AppShares(props: {
           <span class="reason">{why}</span>,
         ]}
       />
-      {examplesByWeight.some(({ weight }) => weight !== 1) && (
-        <Table
-          label="Shares by weight"
-          head={["Region", "Weight", "Share of each machine", "Example"]}
-          rows={examplesByWeight}
-          cells={({ region, weight, share, id }) => [region, String(weight), percent(share), id]}
-        />
-      )}
     </Panel>
   );
 }
 
 function Destinations({ app, caller }: { app: string; caller: string }): JSX.Element {
-  const { data, error } = usePolled<Shares>(pathOf(app, caller), EVERY_MS);
+  const { data, error } = useShares(app, caller);
   const parts = data?.regions.flatMap(({ region, share }) => (share > 0 ? `${region} ${percent(share)}` : []));
   return <>{parts === undefined ? (error?.text ?? "…") : parts.join(", ") || "no endpoints"}</>;
 }

@@ -1,18 +1,19 @@
 /**
- * The dashboard's view of one app. It shows a headline with the app's health, a card for each of its regions, its
- * traffic split, its history and its machines. The machines come from `/placement`, and the health verdict from
+ * The dashboard's view of one app. It shows a headline with the app's health, its machines, a card for each of its
+ * regions, its traffic split and its history. The machines come from `/placement`, and the health verdict from
  * `/v1/overview/apps`. Each card also says where its data came from and how old it is.
  */
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
 import { AppHeadline } from "./app-headline.js";
 import { AppHistory } from "./app-history.js";
+import { MachineTable } from "./app-machine-table.js";
 import { machinesIn, type PlacementAnswer } from "./app-machines.js";
 import { RegionCard } from "./app-region-card.js";
-import { AppShares } from "./app-shares.js";
+import { AppShares, useShares } from "./app-shares.js";
 import { usePolled } from "./data.js";
-import { workerPath } from "./navigation.js";
-import { Badge, Panel, Table, Waiting } from "./parts.js";
+import { Waiting } from "./parts.js";
 import { TONE_ORDER } from "./tones.js";
 
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
@@ -20,14 +21,24 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
   // `appHealth` has the app's overall health, and a `cause` for each region in which it is unhealthy.
   const [appHealth] =
     usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
+  const regions = polled.data?.regions.toSorted((a, b) => a.region.localeCompare(b.region)) ?? [];
+  const [chosenCaller, chooseCaller] = useState<string>();
+  const caller = chosenCaller ?? regions[0]?.region;
+  const { data: shares } = useShares(app, caller);
   if (polled.data === undefined) return <Waiting {...polled} />;
-  const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
+  const hasSeveralRegions = regions.length > 1;
   const machines = regions
     .flatMap((it) => machinesIn(it, fleet.endpointRules))
-    .sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone));
+    .sort(
+      (a, b) =>
+        TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone) ||
+        a.region.localeCompare(b.region) ||
+        a.id.localeCompare(b.id),
+    );
   return (
     <>
       <AppHeadline app={app} answer={polled.data} appHealth={appHealth} machines={machines} fleet={fleet} />
+      <MachineTable machines={machines} shares={shares} caller={hasSeveralRegions ? caller : undefined} />
       {regions.length > 0 && (
         <div class="cards">
           {regions.map((it) => (
@@ -40,28 +51,18 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
           ))}
         </div>
       )}
-      <AppShares
-        app={app}
-        callers={fleet.regions.map(({ region }) => region)}
-        // `source` is "region" if the region itself has responded. Any other source has only last known data.
-        unreachable={regions.flatMap(({ region, source }) => (source === "region" ? [] : region))}
-      />
-      <AppHistory app={app} />
-      <Panel title="Current machines" aside="unhealthy first">
-        <Table
-          label="Machines"
-          head={["Machine", "State", "Region", "Worker", "Address", "Reason for exclusion"]}
-          rows={machines}
-          cells={({ id, region, worker, address, why = "", ...state }) => [
-            id,
-            <Badge {...state} />,
-            region,
-            worker && <a href={workerPath(region, worker)}>{worker}</a>,
-            <code>{address}</code>,
-            <span class="reason">{why}</span>,
-          ]}
+      {hasSeveralRegions && (
+        <AppShares
+          app={app}
+          callers={fleet.regions.map(({ region }) => region)}
+          // `source` is "region" if the region itself has responded. Any other source has only last known data.
+          unreachable={regions.flatMap(({ region, source }) => (source === "region" ? [] : region))}
+          selectedRegion={caller}
+          shares={shares}
+          choose={chooseCaller}
         />
-      </Panel>
+      )}
+      <AppHistory app={app} />
     </>
   );
 }

@@ -1,7 +1,7 @@
 /**
  * The dashboard's start page, which shows whether the fleet is healthy and, if not, where the problem is. Its headline
- * comes from the same findings as `patina status`. Below that are the key figures, a map, a card for each region, and
- * the list of apps.
+ * comes from the same findings as `patina status`. Below that are the key figures, the list of apps, a card for each
+ * region, and a map if there are several regions.
  */
 import { factsOfFleet, judgeFleet, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
@@ -43,12 +43,12 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   return (
     <>
       <FleetHeadline fleet={fleet} isOld={isOld} healthyRegions={healthyRegions} runningWorkers={runningWorkers} />
-      <div class="panel world">
+      <div class="panel">
         <Facts kind="figures" facts={figures} />
-        <WorldMap regions={regions} />
       </div>
-      <RegionList regions={regions} />
       <AppList text="" fleet={fleet} />
+      <RegionList regions={regions} />
+      {regions.length > 1 && <WorldMap regions={regions} />}
       {server === "router" && <Events title="Global events" events={routers.events} command="patina events --global" />}
     </>
   );

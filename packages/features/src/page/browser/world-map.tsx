@@ -36,25 +36,27 @@ export function WorldMap({ regions }: { regions: readonly RegionOverview[] }): J
   }
   // Near the right edge, the class `east` puts a label to the left of its pin.
   return (
-    <div class={isCrowded ? "map crowded" : "map"} aria-hidden="true">
-      {pins.reverse().map((pin) => (
-        <a
-          key={pin.name}
-          href={regionPath(pin.name)}
-          tabIndex={-1}
-          title={`${pin.name}: ${pin.word}`}
-          class={`pin ${pin.tone} ${pin.x > 70 ? "east" : ""}`}
-          style={{ left: `${pin.x}%`, top: `${pin.y}%` }}
-        >
-          <i class="mark" />
-          {labelled.includes(pin) && (
-            <span>
-              <b>{pin.name}</b>
-              {pin.tone !== "good" && <em> {pin.word}</em>}
-            </span>
-          )}
-        </a>
-      ))}
+    <div class="panel">
+      <div class={isCrowded ? "map crowded" : "map"} aria-hidden="true">
+        {pins.reverse().map((pin) => (
+          <a
+            key={pin.name}
+            href={regionPath(pin.name)}
+            tabIndex={-1}
+            title={`${pin.name}: ${pin.word}`}
+            class={`pin ${pin.tone} ${pin.x > 70 ? "east" : ""}`}
+            style={{ left: `${pin.x}%`, top: `${pin.y}%` }}
+          >
+            <i class="mark" />
+            {labelled.includes(pin) && (
+              <span>
+                <b>{pin.name}</b>
+                {pin.tone !== "good" && <em> {pin.word}</em>}
+              </span>
+            )}
+          </a>
+        ))}
+      </div>
     </div>
   );
 }

@@ -68,7 +68,9 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
     firstHost !== undefined && !otherHosts.some((it) => it.cluster === cluster && it.name === firstHost.name);
   if (flags.ssh === true) {
     const otherDeliveries = await deliveriesFor(fleet, otherHosts, otherBundlesDir);
-    await deliverOverSsh([{ machine, file: bundle, path: out, preparation }, ...otherDeliveries], flags);
+    // Only this command installs the package, but a second run no longer finds the other hosts affected.
+    const retry = `repeating this command${otherHosts.length === 0 ? "" : " and then running `patina fleet renew --ssh`"}`;
+    await deliverOverSsh([{ machine, file: bundle, path: out, preparation }, ...otherDeliveries], flags, retry);
     if (needsSeed) await deliverSeed(fleet, firstHost, flags);
     return;
   }

@@ -77,9 +77,13 @@ function writeJoinBundle({ machine, file, path }: Delivery): void {
 /**
  * Runs `patina join` on one host at a time, because joining may restart the agent. Unreachable hosts are skipped. Any
  * other failure stops the rollout, because the same change could break every host. After any failure, the function
- * saves the undelivered bundles as files, and throws.
+ * saves the undelivered bundles as files, and throws. `retry` tells the operator how to deliver them again.
  */
-export async function deliverOverSsh(deliveries: readonly Delivery[], { sshUser = "root" }: SshFlags): Promise<void> {
+export async function deliverOverSsh(
+  deliveries: readonly Delivery[],
+  { sshUser = "root" }: SshFlags,
+  retry = `\`patina fleet renew ${sshUser === "root" ? "--ssh" : `--ssh-user ${sshUser}`}\``,
+): Promise<void> {
   const undelivered = new Set(deliveries);
   const failures: AppError[] = [];
   for (const delivery of deliveries) {
@@ -99,7 +103,7 @@ export async function deliverOverSsh(deliveries: readonly Delivery[], { sshUser 
     last.code,
     `${undelivered.size} of ${counted(deliveries.length, "agent")} did not join:${causes}`,
     {
-      hint: `${last.hint ?? ""} The change is saved in the fleet directory, so \`patina fleet renew --ssh\` delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
+      hint: `${last.hint ?? ""} The change is saved in the fleet directory, so ${retry} delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
     },
   );
 }

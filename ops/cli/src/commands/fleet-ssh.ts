@@ -20,6 +20,8 @@ export interface Step {
 const SSH_FAILED = 255;
 const COMMAND_MISSING = 127;
 const SSH_OPTIONS = ["-T", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=20"];
+/** On the Red Hat family, sudo's PATH lacks the directory in which the archive and npm put the command. */
+const EXTEND_PATH = "PATH=$PATH:/usr/local/bin";
 const DEBIAN_MAGIC = "!<arch>\ndebian-binary";
 /**
  * Installs the Debian package from standard input. The file must be world-readable, because apt reads it as an
@@ -43,7 +45,7 @@ export async function runOverSsh(
   { what, script, input = "" }: Step,
 ): Promise<AppError | undefined> {
   note(`${address}: ${what}`);
-  const command = `${user === "root" ? "" : "sudo -n "}sh -c '${script}'`;
+  const command = `${user === "root" ? "" : "sudo -n "}sh -c '${EXTEND_PATH}; ${script}'`;
   const ssh = spawn("ssh", [...SSH_OPTIONS, "-l", user, "--", address, command], {
     stdio: ["pipe", process.stderr, "inherit"],
   });
@@ -59,7 +61,7 @@ export async function runOverSsh(
   if (ssh.exitCode === 0) return undefined;
   if (ssh.exitCode === SSH_FAILED)
     return new AppError("agent-unreachable", `${address}: the SSH connection failed`, {
-      hint: `Check that \`ssh ${user}@${address}\` works.`,
+      hint: `Check that \`ssh ${user}@${address}\` works, or name another user with --ssh-user.`,
     });
   return new AppError("config-invalid", `${address}: ${what} failed with status ${ssh.exitCode ?? ssh.signalCode}`, {
     hint: ssh.exitCode === COMMAND_MISSING ? "Install Patina on that host." : "See the host's output above.",

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: prepare-data.sh /var/lib CLUSTER USER
-# Creates an agent's directories, sets their owner, and protects its files. The systemd units run this script as root
-# before each start.
+# Creates an agent's directories, sets their owner, protects its files, and records its settings. The systemd units run
+# this script as root before each start.
 #
 # The units of earlier releases kept the data on the root disk, under /var/lib/private, behind a symbolic link. This
 # script moves that data to its proper directory, which may be on another disk. An interrupted move is finished at the
@@ -64,3 +64,7 @@ fi
 
 # A file that cannot be repaired, for example on a read-only disk, is reported, but must not keep the agent down.
 sh "$(dirname "$0")/protect-files.sh" start "${lib%/var/lib}/etc/patina" "$cluster" "$user" "$lib" || true
+
+if [ "$lib" = /var/lib ] && [ -n "${INVOCATION_ID:-}" ]; then
+  sh "$(dirname "$0")/record-settings.sh" "$cluster" "$user" "$INVOCATION_ID" || true
+fi

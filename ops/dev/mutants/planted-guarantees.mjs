@@ -50,6 +50,20 @@ export const PLANTED_GUARANTEES = [
     test: "packages/backup/src/leased-rows.slow.test.ts",
   },
   {
+    name: "join: the check reads the installed keys instead of the delivered ones",
+    file: "packages/provisioning/src/check/check-agent.ts",
+    from: "sectionsOf(source, env, staged?.redirect)",
+    to: "sectionsOf(source, env)",
+    test: "packages/provisioning/src/hosts/released-hosts.test.ts",
+  },
+  {
+    name: "join: a repeated command leaves the agent with its old settings",
+    file: "packages/provisioning/src/hosts/systemd.ts",
+    from: "isAgentOutdated(started, cluster, etc)",
+    to: "isAgentOutdated(started, cluster, etc) && written.isNew",
+    test: "ops/e2e/src/setup/interrupted-join.proof.test.ts",
+  },
+  {
     name: "files: the socket's group keeps the keys",
     file: "infra/systemd/protect-files.sh",
     from: "mode=400",

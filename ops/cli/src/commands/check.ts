@@ -3,7 +3,7 @@
  * without starting it. The checks themselves are in @patina/provisioning. This file prints their findings, also for
  * `patina join`.
  */
-import { checkAgent, type Finding } from "@patina/provisioning";
+import { checkAgent, type Finding, settingsBeforeReload } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { type OutputFormat, print } from "../output.js";
@@ -28,7 +28,7 @@ function defineCheck(command: Command): void {
 }
 
 async function check(file: string, { output }: { output: OutputFormat }): Promise<void> {
-  const findings = await checkAgent(file, process.env);
+  const findings = await checkAgent(file, process.env, { started: settingsBeforeReload(file, process.env) });
   const isGood = findings.every(({ level }) => level === "note");
   print(output, { ok: isGood, findings }, () => findingsText(file, findings));
   if (!isGood) process.exitCode = EXIT_CONFIG;

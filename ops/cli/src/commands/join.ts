@@ -1,21 +1,26 @@
 /**
  * Implements `patina join`, which makes the host that it runs on a member of a fleet:
  *
- * 1. Install the configuration and keys, from a join bundle (`patina join FILE`) or from a signer, which is a worker
+ * 1. Obtain the configuration and keys, from a join bundle (`patina join FILE`) or from a signer, which is a worker
  *    that issues certificates (`patina join URL --token TOKEN`).
  * 2. Prepare the agent's environment variables and Unix user, and check that the agent could run. Stop if it could not.
- * 3. Save the flags for the registrar, the optional process that registers this host's services.
+ * 3. Install the files, and the flags for the registrar, the optional process that registers this host's services.
  * 4. Start the agent under systemd, or in the foreground if there is no systemd.
  */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { localConfigOf } from "@patina/daemon";
 import {
+  grantAgentsReadAccess,
   hasSystemd,
+  installJoinBundle,
   installRegisterFlags,
   isAgentRunning,
+  planConfig,
+  type Received,
   startService,
   DEFAULT_DIRECTORIES,
 } from "@patina/provisioning";
@@ -24,11 +29,11 @@ import { note } from "../output.js";
 import { keepAgentRunning } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
 import { parseDurationOption } from "./draining.js";
-import { prepareAndCheckHost } from "./join-check.js";
-import { type InstallFlags, type Joined, installHostFiles } from "./join-install.js";
+import { canUseUnits, prepareAndCheckHost } from "./join-check.js";
+import { type SourceFlags, receiveHostFiles } from "./join-source.js";
 import { checkRegisterFlags } from "./register.js";
 
-interface JoinFlags extends InstallFlags {
+interface JoinFlags extends SourceFlags {
   readonly start: boolean;
 }
 
@@ -76,29 +81,38 @@ export function addJoin(program: Command): void {
 async function join(sources: readonly string[], flags: JoinFlags): Promise<void> {
   const { etc, data } = flags;
   const hostRegisterArgs = flags.register === undefined ? undefined : parseRegisterFlags(flags.register);
-  const joined = await installHostFiles(sources, flags);
-  // If the bundle conflicts with a running agent, `installHostFiles` has printed why, and has set the exit status.
-  if (joined === "conflict") return;
-  const { cluster, config, isKept: wasEditedByHand } = joined;
-  const fleetRegisterArgs = joined.register === undefined ? undefined : parseRegisterFlags(joined.register);
-  if (wasEditedByHand) {
+  const received = await receiveHostFiles(sources, flags);
+  // If the bundle conflicts with a running agent, `receiveHostFiles` has printed why, and has set the exit status.
+  if (received === "conflict") return;
+  const { cluster, bundle } = received;
+  const config = resolve(etc, `${cluster}.toml`);
+  const fleetRegisterArgs = bundle?.register === undefined ? undefined : parseRegisterFlags(bundle.register);
+  if (bundle !== undefined && planConfig(bundle, flags).isKept) {
     note(
       `${config} was changed by hand, so it was not updated. To apply the fleet's settings, move your changes to ${localConfigOf(config)}, delete the changed file, and join again.`,
     );
   }
 
-  const { findings, needsRestart } = await prepareAndCheckHost(joined, flags);
+  const findings = await prepareAndCheckHost(received, flags);
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
+    // A new host has nothing to lose, and its operator needs the files for `patina config check`.
+    if (existsSync(config)) note("Nothing was installed, so this host keeps its previous settings.");
+    else install(received, flags);
     process.exitCode = EXIT_CONFIG;
     return;
   }
 
+  const needsRestart = install(received, flags);
   // This host's own `--register` takes precedence over the fleet-wide setting.
   const registrar = installRegisterFlags(cluster, etc, hostRegisterArgs, fleetRegisterArgs);
   if (!flags.start) return;
   if (!hasSystemd())
-    return startWithoutSystemd(joined, { data, needsRestart, registerArgs: hostRegisterArgs ?? fleetRegisterArgs });
+    return startWithoutSystemd(cluster, config, {
+      data,
+      needsRestart,
+      registerArgs: hostRegisterArgs ?? fleetRegisterArgs,
+    });
 
   note("Starting the agent. It may wait for the cluster's data, or for a former host to give up its name.");
   const changes = { isNew: needsRestart, registrar };
@@ -107,8 +121,19 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
 }
 
+/** Returns whether the files have changed in a way for which a running agent needs a restart. */
+function install({ cluster, bundle, enrolledKeys }: Received, flags: JoinFlags): boolean {
+  if (bundle === undefined) return false;
+  enrolledKeys?.writeTo(resolve(flags.data, cluster));
+  const grantAccess = flags.start && canUseUnits(flags) ? () => grantAgentsReadAccess(flags.etc) : undefined;
+  const { isNew } = installJoinBundle(bundle, flags, grantAccess);
+  enrolledKeys?.finish();
+  return isNew;
+}
+
 async function startWithoutSystemd(
-  { cluster, config }: Joined,
+  cluster: string,
+  config: string,
   { data, needsRestart, registerArgs }: { data: string; needsRestart: boolean; registerArgs: string[] | undefined },
 ): Promise<void> {
   if (registerArgs !== undefined)

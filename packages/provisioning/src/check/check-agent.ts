@@ -4,14 +4,20 @@
  * join` runs it before it starts the agent. Each part of the configuration is parsed separately, so that a mistake in
  * one part does not hide the others.
  */
+import { existsSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { AppError } from "@patina/base";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { globalConfigSchema } from "@patina/global";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { regionalConfigSchema } from "@patina/regional";
 import type { Credentials } from "@patina/security";
+import { tryParseAddress } from "@patina/system";
 import { z } from "zod";
 import { catchAsFindings, type Finding } from "../finding.js";
+import { isAgentRunning } from "../hosts/running-agents.js";
+import type { Staged } from "../hosts/staging.js";
+import type { StartedSettings } from "../hosts/started-settings.js";
 import { anonymousSqlSections, checkAnonymousSql } from "./anonymous-sql.js";
 import type { MemberConfig } from "./checkpoint-store.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
@@ -21,6 +27,18 @@ import { checkStoreAsAgent, type Purpose } from "./store-as-agent.js";
 
 /** The Zod validators of the configuration sections that workers and routers have in common. */
 const { shape } = agentConfigSchema;
+const memberSections = z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api });
+const storeSections = z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint });
+/** The variables that affect how an agent reaches its store. */
+const STORE_VARIABLE = /^(AWS_|SSL_CERT_|NODE_(EXTRA_CA_CERTS|OPTIONS|USE_|TLS_))|_PROXY$/i;
+
+interface CheckOptions {
+  readonly purpose?: Purpose;
+  /** The files to check in place of the installed ones. */
+  readonly staged?: Staged | undefined;
+  /** The settings of the running agent, if they are known. */
+  readonly started?: StartedSettings | undefined;
+}
 
 /** Parses some sections of the file, or returns undefined if they are invalid. `checkWholeFile` reports the error. */
 type LoadSections = <T>(validator: z.ZodType<T>) => T | undefined;
@@ -28,22 +46,17 @@ type LoadSections = <T>(validator: z.ZodType<T>) => T | undefined;
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
-  purpose: Purpose = "check",
+  { purpose = "check", staged, started }: CheckOptions = {},
 ): Promise<readonly Finding[]> {
-  const loadSections: LoadSections = (validator) => {
-    try {
-      return loadConfig(file, env, validator);
-    } catch (thrown) {
-      if (thrown instanceof AppError) return undefined;
-      throw thrown;
-    }
-  };
+  const source = staged?.config ?? file;
+  const loadSections = sectionsOf(source, env, staged?.redirect);
+  const loadStarted = started?.env && sectionsOf(started.config, started.env);
 
   // First validate the whole file. The later checks run even if this one fails.
   const isRouter = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
   const wholeFileValidator = isRouter ? globalConfigSchema : regionalConfigSchema;
   const checkWholeFile = async (): Promise<readonly Finding[]> => {
-    loadConfig<unknown>(file, env, wholeFileValidator);
+    loadConfig<unknown>(source, env, wholeFileValidator);
     return [];
   };
   const findings = [...(await catchAsFindings("configuration", checkWholeFile))];
@@ -55,7 +68,9 @@ export async function checkAgent(
   const sqlSchemaConfig = loadSections(z.looseObject({ schema: shape.schema }));
   if (sqlSchemaConfig !== undefined) await add("schema", async () => checkSchema(sqlSchemaConfig));
 
-  const memberConfig = loadSections(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
+  const dataConfig = loadSections(z.looseObject({ node_dir: shape.node_dir }));
+  const mustBeFree = portRule(purpose, dataConfig?.node_dir, loadStarted?.<Listeners>(wholeFileValidator));
+  const memberConfig = loadSections(memberSections);
   // The certificate check reads the credentials, which the checks of the data directory and the store then reuse.
   let credentials: Credentials | undefined;
   if (memberConfig !== undefined) {
@@ -64,8 +79,12 @@ export async function checkAgent(
       credentials = await readCredentials(memberConfig, isRouter ? "global" : "regional");
       return credentials === undefined ? [] : checkCertificate(credentials, memberConfig);
     });
-    await add("addresses", async () => checkAddress("gossip.address", gossip.address));
-    await add("addresses", async () => checkOwnName(memberConfig));
+    await add("addresses", async () => checkAddress("gossip.address", gossip.address, mustBeFree));
+    // A host that has already run under its name must be able to renew its keys, even while its resolver is down.
+    const hasRun = dataConfig !== undefined && existsSync(dataConfig.node_dir);
+    const former = (loadStarted ?? sectionsOf(file, env))(memberSections);
+    const isNewName = !hasRun || (former !== undefined && former.gossip.advertise !== gossip.advertise);
+    await add("addresses", async () => checkOwnName(memberConfig, purpose === "join-with-units" && isNewName));
     await add("peers", async () => checkSeeds(memberConfig));
     const { dir, key } = caDirectorySetting(memberConfig, loadSections, isRouter);
     // The last argument says whether the directory must contain the routers' CA, which only a worker requires.
@@ -73,21 +92,72 @@ export async function checkAgent(
   }
 
   const apiConfig = loadSections(z.looseObject({ api: shape.api }));
-  if (apiConfig !== undefined) await add("addresses", async () => checkAddress("api.address", apiConfig.api.address));
+  if (apiConfig !== undefined)
+    await add("addresses", async () => checkAddress("api.address", apiConfig.api.address, mustBeFree));
   for (const [key, address] of featureAddresses(loadSections<object>(wholeFileValidator) ?? {}))
-    await add("addresses", async () => checkAddress(key, address));
+    await add("addresses", async () => checkAddress(key, address, mustBeFree));
   const corrosionConfig = loadSections(anonymousSqlSections);
   if (corrosionConfig !== undefined) findings.push(...checkAnonymousSql(corrosionConfig));
 
-  const dataConfig = loadSections(z.looseObject({ node_dir: shape.node_dir }));
   if (dataConfig !== undefined) await add("data directory", async () => checkDataDir(dataConfig.node_dir, credentials));
 
-  const storeConfig = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
+  const storeConfig = loadSections(storeSections);
   // Secrets that other users can read are reported only if an operator runs this check directly, not in `patina join`.
   if (purpose === "check") findings.push(...checkSecrets(file, loadSections(privatePaths) ?? {}));
   if (storeConfig === undefined) return findings;
-  const setup = { memberConfig, dataConfig, credentials };
+  const isStoreUnchanged =
+    started?.env !== undefined &&
+    isDeepStrictEqual(storeSettingsOf(started.config, started.env), storeSettingsOf(source, env));
+  const setup = { memberConfig, dataConfig, credentials, isStoreUnchanged };
   return [...findings, ...(await checkStoreAsAgent(file, purpose, storeConfig, setup))];
+}
+
+function sectionsOf(file: string, env: NodeJS.ProcessEnv, redirect?: Staged["redirect"]): LoadSections {
+  return (validator) => {
+    try {
+      return loadConfig(
+        file,
+        env,
+        redirect ? z.preprocess((tree) => mapStrings(tree, redirect), validator) : validator,
+      );
+    } catch (thrown) {
+      if (thrown instanceof AppError) return undefined;
+      throw thrown;
+    }
+  };
+}
+
+function mapStrings(value: unknown, map: (text: string) => string): unknown {
+  if (typeof value === "string") return map(value);
+  if (Array.isArray(value)) return value.map((it) => mapStrings(it, map));
+  if (typeof value !== "object" || value === null || value instanceof Date) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, it]) => [key, mapStrings(it, map)]));
+}
+
+function storeSettingsOf(file: string, env: NodeJS.ProcessEnv): unknown {
+  const config = sectionsOf(file, env)(storeSections);
+  const variables = Object.fromEntries(Object.entries(env).filter(([name]) => STORE_VARIABLE.test(name)));
+  return [config?.cluster.name, config?.checkpoint?.store, config?.checkpoint?.key_file, variables];
+}
+
+type Listeners = Pick<MemberConfig, "gossip" | "api">;
+
+/** A port must be free if the agent is about to start or restart, unless the running agent itself may be holding it. */
+function portRule(
+  purpose: Purpose,
+  nodeDir: string | undefined,
+  running: Listeners | undefined,
+): (port: number) => boolean {
+  if (purpose === "join") return () => false;
+  if (running === undefined) return () => purpose !== "check" && nodeDir !== undefined && !isAgentRunning(nodeDir);
+  const { gossip, api } = running;
+  const held = [
+    gossip.address,
+    api.address,
+    api.local?.address ?? "",
+    ...featureAddresses(running).map(([, address]) => address),
+  ];
+  return (port) => !held.some((address) => tryParseAddress(address)?.port === port);
 }
 
 /** Returns the directory with other clusters' CA certificates, and the name of its setting, for error messages. */

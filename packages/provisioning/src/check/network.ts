@@ -7,30 +7,49 @@ import { createServer } from "node:net";
 import type { DaemonConfig } from "@patina/daemon";
 import { parseAddress, listenError, isLoopback, addressesOfName, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "../finding.js";
+import { bindFailure } from "../hosts/running-agents.js";
 
-/** Tries to listen on an address. A port that is in use is only a note, because the agent may already be running. */
-export async function checkAddress(key: string, address: string): Promise<readonly Finding[]> {
+const ALSO_UDP = new Set(["gossip.address", "dns.address"]);
+
+/** Tries to listen on an address. A port that is in use is a problem only if it `mustBeFree`. */
+export async function checkAddress(
+  key: string,
+  address: string,
+  mustBeFree: (port: number) => boolean,
+): Promise<readonly Finding[]> {
   const { host, port } = parseAddress(address);
   const server = createServer();
-  const thrown = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
+  let thrown = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
     server.once("error", resolve).once("listening", () => resolve(undefined));
     server.listen(port, host);
   });
   server.close();
+  if (ALSO_UDP.has(key)) thrown ??= await bindFailure(address);
   if (thrown === undefined) return [];
-  if (thrown.code === "EADDRINUSE")
+  if (thrown.code === "EADDRINUSE" && !mustBeFree(port))
     return [note("addresses", `${key}: ${address} is in use by the agent or by another program`)];
   const { hint } = listenError(thrown, key, address);
   return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
 }
 
-/** Notes if the host's own name resolves to loopback here. Patina works around that, but other programs may not. */
-export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
+/**
+ * Reports if the host's own name does not resolve. That is only a note unless it `mustResolve`, because other hosts may
+ * know the name. Also notes a name that resolves to loopback here, which Patina works around, unlike other programs.
+ */
+export async function checkOwnName(
+  { gossip }: Pick<DaemonConfig, "gossip">,
+  mustResolve: boolean,
+): Promise<readonly Finding[]> {
   const { host } = parseAddress(gossip.advertise ?? gossip.address);
   const { host: listening } = parseAddress(gossip.address);
   if (isLoopback(host) || isLoopback(listening)) return [];
   const addresses = await addressesOfName(host);
-  if (addresses.length === 0 || !addresses.every(isLoopback)) return [];
+  if (addresses.length === 0) {
+    const text = `this host's address, ${host}, does not resolve here`;
+    const hint = `Use an --address that all hosts can resolve. If ${host} is an SSH alias, add the real address to its line in ~/.ssh/config, as in \`Host ${host} 10.0.0.13\`. If only this host cannot resolve the name, add it to /etc/hosts.`;
+    return [{ ...(mustResolve ? problem : note)("addresses", text), hint }];
+  }
+  if (!addresses.every(isLoopback)) return [];
   const effect =
     listening === host
       ? "so the agent listens only on loopback"

@@ -22,10 +22,10 @@ import type { AccessTest } from "./directory-store.js";
 import { otherSeeds } from "./network.js";
 
 /**
- * Who runs the check: an operator (`check`), or `patina join`. With `join-with-units`, `patina join` will also start
- * the agent through systemd afterwards.
+ * Who runs the check: an operator (`check`), or `patina join`. With `join-with-units` and `join-in-foreground`,
+ * `patina join` will also start the agent afterwards.
  */
-export type Purpose = "check" | "join" | "join-with-units";
+export type Purpose = "check" | "join" | "join-with-units" | "join-in-foreground";
 
 /** What the earlier checks have read. Each field is undefined if its settings are invalid. */
 interface ParsedSetup {
@@ -33,6 +33,8 @@ interface ParsedSetup {
   readonly dataConfig: Pick<DaemonConfig, "node_dir"> | undefined;
   /** Also undefined if the agent uses no TLS. */
   readonly credentials: Credentials | undefined;
+  /** Whether the running agent has the same store settings, so that a restart cannot make an outage worse. */
+  readonly isStoreUnchanged: boolean;
 }
 
 /** `file` is the path of the agent's configuration. */
@@ -40,7 +42,7 @@ export async function checkStoreAsAgent(
   file: string,
   purpose: Purpose,
   storeConfig: Pick<DaemonConfig, "cluster" | "checkpoint">,
-  { memberConfig, dataConfig, credentials }: ParsedSetup,
+  { memberConfig, dataConfig, credentials, isStoreUnchanged }: ParsedSetup,
 ): Promise<readonly Finding[]> {
   const stopActingAsAgent = actAs(credentials);
   const isJoining = purpose !== "check";
@@ -59,9 +61,15 @@ export async function checkStoreAsAgent(
 
   const findings = await catchAsFindings("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
-    // "long" and "none" say how long to retry. A host that can copy from a seed need not wait out the store's outage.
-    if (!canCopyFromSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
-    return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch(noteOutage);
+    // "long" and "none" say how long to retry. An agent that can start without its store need not wait out an outage.
+    const keepsRunning = isStoreUnchanged && hasData;
+    if (!canCopyFromSeed && !keepsRunning) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
+    const reason = keepsRunning
+      ? "The agent already runs with these store settings"
+      : "The agent copies from the members";
+    return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch((thrown: unknown) =>
+      noteOutage(thrown, reason),
+    );
   });
   stopActingAsAgent();
   return findings;
@@ -93,9 +101,9 @@ function systemdUserToTestAs(file: string, cluster: string, purpose: Purpose): A
 }
 
 /** Turns an outage of the store into a note, and rethrows any other error. */
-function noteOutage(thrown: unknown): Finding[] {
+function noteOutage(thrown: unknown, reason: string): Finding[] {
   if (!isOutage(thrown)) throw thrown;
-  const effect = "The agent copies from the members, and `patina status` fails until it can read the store";
+  const effect = `${reason}, and \`patina status\` fails until it can read the store`;
   return [note("checkpoint store", `${messageOf(thrown)}. ${effect}`)];
 }
 

@@ -94,11 +94,19 @@ export function userOfUnit(service: string): UnitUser | undefined {
   return { name, uid, gid, groups, isInUse, service, runningGroups };
 }
 
-/** Returns a lookup in the output of `systemctl show`, with lines such as `User=patina`. A missing value is empty. */
-function readUnitProperties(service: string): (key: string) => string {
-  const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups,MainPID";
+/**
+ * Returns a lookup in the output of `systemctl show`, with lines such as `User=patina`. A missing value is empty, and a
+ * repeated key has its last value.
+ */
+export function readUnitProperties(service: string): (key: string) => string {
+  const keys =
+    "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups,MainPID,InvocationID,EnvironmentFiles,UnsetEnvironment";
   const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
-  return (key) => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
+  return (key) =>
+    shown
+      .split("\n")
+      .findLast((line) => line.startsWith(`${key}=`))
+      ?.slice(key.length + 1) ?? "";
 }
 
 /** Converts a list such as `backup 1001` to ids, and skips unknown names. */

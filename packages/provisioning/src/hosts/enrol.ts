@@ -1,7 +1,7 @@
 /**
  * Implements the host's side of `patina join URL --token TOKEN`, which makes this host a worker. It creates a private
  * key, and sends an application with the join token to a signer, which is a worker that issues certificates. It then
- * installs the certificate, keys and configuration from the response. The command is safe to run again, for example at
+ * returns the certificate, keys and configuration from the response. The command is safe to run again, for example at
  * every boot.
  */
 import { existsSync } from "node:fs";
@@ -20,16 +20,16 @@ import {
   isLocalAddress,
 } from "./applicant.js";
 import { installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
-import { type Installed, installJoinBundle } from "./install.js";
-import { enrolledBundleFor, type JoinBundle } from "./join-bundle.js";
+import { enrolledBundleFor } from "./join-bundle.js";
 import { requestCertificate } from "./request-certificate.js";
 import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
+import type { Received } from "./staging.js";
 
 /**
  * Enrols this host. A host that has enrolled before keeps its key, and therefore its node id. If the signer rejects the
  * application, no file is replaced.
  */
-export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<JoinBundle, "cluster" | "register">> {
+export async function enrol(enrolment: Enrolment): Promise<Received> {
   const token = await readJoinToken(enrolment.token);
   const { region: cluster } = token;
   const home = resolve(enrolment.data, cluster);
@@ -57,20 +57,24 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
     const explanation = await whyFailureIsHarmless(asAppError(thrown), hasValidCertificate);
     if (explanation === undefined) throw thrown;
     enrolment.tell(explanation);
-    // Nothing was installed, so there is no hand-edited file to report (`isKept`), and no need to restart (`isNew`).
-    return { cluster, config, isKept: false, isNew: false };
+    return { cluster };
   }
 
   const { name } = applicant;
   const { address, fleet } = accepted;
   // Read the backup store's key from `accepted.fleet`, because older signers do not set `accepted.checkpoint_key`.
   const { checkpoint_key: storeKey } = fleet;
-  installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
+  const writeTo = (dir: string): void =>
+    installKeys(dir, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
+  // A new key is saved at once, so that the host applies as the same node after an interruption.
+  if (!hasEnrolledBefore) writeTo(home);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
-  const installed = installJoinBundle(enrolledBundleFor(fleet, { cluster, name, address }, keyName), enrolment);
-  removeOtherStoreKeys(home, keyName);
-  enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
-  return { ...installed, cluster, register: fleet.register };
+  const bundle = { ...enrolledBundleFor(fleet, { cluster, name, address }, keyName), register: fleet.register };
+  const finish = (): void => {
+    removeOtherStoreKeys(home, keyName);
+    enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
+  };
+  return { cluster, bundle, enrolledKeys: { writeTo, finish } };
 }
 
 /**

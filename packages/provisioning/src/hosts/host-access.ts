@@ -27,15 +27,16 @@ export function grantAgentsReadAccess(etc: string): void {
 }
 
 function clustersIn(etc: string): string[] {
-  return readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []);
+  return (existsSync(etc) ? readdirSync(etc) : []).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []);
 }
 
 /**
  * Makes the environment files private, since they may hold secrets. systemd reads them as root, so no agent needs
- * access. Returns a note for the operator about each file that was too open.
+ * access. Returns a note for the operator about each file that was too open. The cluster that the host is `joining`
+ * may have no configuration yet.
  */
-export function restrictEnvironmentFiles(etc: string): Finding[] {
-  const paths = clustersIn(etc).flatMap((cluster) => [
+export function restrictEnvironmentFiles(etc: string, joining: string): Finding[] {
+  const paths = [...new Set([joining, ...clustersIn(etc)])].flatMap((cluster) => [
     join(etc, `${cluster}.env`),
     join(etc, `${cluster}.register.env`),
   ]);

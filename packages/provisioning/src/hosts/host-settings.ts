@@ -6,7 +6,7 @@
 import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { AppError } from "@patina/base";
+import { AppError, messageOf } from "@patina/base";
 import { makeDirectoryDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
 import { type Finding, note } from "../finding.js";
@@ -60,20 +60,30 @@ function createServicesDir(etc: string, words: readonly string[]): void {
   if (dir !== undefined && resolve(dir).startsWith(`${resolve(etc)}/`)) makeDirectoryDurably(dir);
 }
 
-/**
- * Replaces the fleet's block of variables in the file. `isNew` means that the effective values changed, so the agent
- * needs a restart. Throws `config-invalid` if the file is not UTF-8, because rewriting it would damage it.
- */
-export function installVariables(path: string, fleetVariables: Variables): { isNew: boolean; findings: Finding[] } {
-  const bytes = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
+interface PlannedVariables {
+  /** The new content of the environment file. */
+  readonly text: string;
+  /** Whether the effective values differ from those in the present file. */
+  readonly isNew: boolean;
+  readonly findings: readonly Finding[];
+}
+
+/** Replaces the fleet's block of variables in the file, and returns whether the effective values have changed. */
+export function installVariables(path: string, fleetVariables: Variables): boolean {
+  const { text, isNew } = planVariables(path, fleetVariables);
+  if (text !== bytesOf(path).toString()) writeSecret(path, text);
+  return isNew;
+}
+
+/** Writes nothing. Throws `config-invalid` if the file is not UTF-8, because rewriting it would damage it. */
+export function planVariables(path: string, fleetVariables: Variables): PlannedVariables {
+  const bytes = bytesOf(path);
   if (!isUtf8(bytes))
     throw new AppError("config-invalid", `${path} is not UTF-8`, { hint: "Save it as UTF-8, and join again." });
-  const previousText = bytes.toString();
-  const hostText = withoutFleetBlock(previousText);
+  const hostText = withoutFleetBlock(bytes.toString());
   const lines = Object.entries(fleetVariables).map(([name, value]) => `${name}=${doubleQuoted(value)}\n`);
   // The host's own lines come last, because systemd uses the last value of a variable.
   const text = lines.length === 0 ? hostText : BEGIN + lines.join("") + END + hostText;
-  if (text !== previousText) writeSecret(path, text);
   const oldVariables = readEnvironmentFile(bytes, path).variables;
   const newVariables = readEnvironmentFile(Buffer.from(text), path).variables;
   const findings = Object.keys(fleetVariables)
@@ -83,9 +93,26 @@ export function installVariables(path: string, fleetVariables: Variables): { isN
       hint: "To use the fleet's value, delete the later line and restart the agent.",
     }));
   return {
+    text,
     isNew: Object.keys({ ...oldVariables, ...newVariables }).some((name) => oldVariables[name] !== newVariables[name]),
     findings,
   };
+}
+
+/** A missing file is empty. Throws `config-invalid`. */
+export function bytesOf(file: string): Buffer {
+  try {
+    return existsSync(file) ? readFileSync(file) : Buffer.alloc(0);
+  } catch (cause) {
+    const hint = "Run this command as root.";
+    throw new AppError("config-invalid", `cannot read ${file}: ${messageOf(cause)}`, { cause, hint });
+  }
+}
+
+export function fleetVariableNames(path: string): string[] {
+  const text = bytesOf(path).toString();
+  if (text === withoutFleetBlock(text)) return [];
+  return text.slice(text.indexOf(BEGIN), text.indexOf(END)).match(/^\w+(?==)/gm) ?? [];
 }
 
 /** Everything outside the fleet's block belongs to the host. Without a complete block, that is the whole file. */

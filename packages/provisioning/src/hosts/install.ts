@@ -1,5 +1,5 @@
 /**
- * Installs a join bundle for `patina join`, by writing the host's certificates, keys and configuration to disk. The
+ * Installs a join bundle for `patina join`, by writing the host's certificates, keys and settings to disk. The
  * configuration file starts with a checksum of its content. If the checksum no longer matches, somebody has edited the
  * file, and it is not overwritten.
  */
@@ -9,6 +9,7 @@ import { isIPv6 } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { interfaceAddresses, removeDurably, writePublic, writeSecret, writeTogether } from "@patina/system";
 import { DIR_PLACEHOLDERS } from "./agent-config.js";
+import { installVariables } from "./host-settings.js";
 import type { JoinBundle } from "./join-bundle.js";
 
 export interface Directories {
@@ -18,11 +19,10 @@ export interface Directories {
   readonly data: string;
 }
 
-export interface Installed {
-  readonly config: string;
+interface Installed {
   /** The configuration was changed by hand since it was written, and stays as it is. */
   readonly isKept: boolean;
-  /** The configuration has changed in a way for which a running agent needs a restart. */
+  /** The configuration or the variables have changed in a way for which a running agent needs a restart. */
   readonly isNew: boolean;
 }
 
@@ -32,14 +32,18 @@ const SEEDS_LINE = /^seeds = .*$/m;
 const ADVERTISED_ADDRESS = /^advertise = (".*")$/m;
 const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
-export function installJoinBundle(bundle: JoinBundle, directories: Directories): Installed {
+/** `grantAccess` lets the agent read added key files before the configuration names them, in case it restarts then. */
+export function installJoinBundle(bundle: JoinBundle, directories: Directories, grantAccess?: () => void): Installed {
+  const { cluster, variables } = bundle;
   const etc = resolve(directories.etc);
-  const data = resolve(directories.data);
+  const { path, before, text, isKept } = planConfig(bundle, directories);
   installKeyFiles(bundle, etc);
-  const installed = installConfig(bundle, { etc, data });
+  if (text !== before) grantAccess?.();
+  const hasNewVariables = variables !== undefined && installVariables(join(etc, `${cluster}.env`), variables);
+  if (!isKept) writePublic(path, text);
   // This comes last, because the previous configuration may name a former store's key.
-  for (const path of bundle.removed) removeDurably(join(etc, path));
-  return installed;
+  for (const removed of bundle.removed) removeDurably(join(etc, removed));
+  return { isKept, isNew: hasNewVariables || before === undefined || needsRestart(before, text) };
 }
 
 function installKeyFiles({ cluster, files }: JoinBundle, etc: string): void {
@@ -56,23 +60,31 @@ function installKeyFiles({ cluster, files }: JoinBundle, etc: string): void {
   }
 }
 
-function installConfig({ cluster, config }: JoinBundle, { etc, data }: Directories): Installed {
-  const path = join(etc, `${cluster}.toml`);
+/** Returns the configuration file's present content, and the `text` that it has once the bundle is installed. */
+export function planConfig(
+  { cluster, config }: JoinBundle,
+  { etc, data }: Directories,
+): { path: string; before: string | undefined; text: string; isKept: boolean } {
+  const path = resolve(etc, `${cluster}.toml`);
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
-  if (before !== undefined && isEditedByHand(before)) return { config: path, isKept: true, isNew: false };
-  const text = config.replaceAll(DIR_PLACEHOLDERS.etc, etc).replaceAll(DIR_PLACEHOLDERS.data, data);
-  writePublic(path, withChecksum(servesIpv6() ? forBothFamilies(text) : text));
-  return { config: path, isKept: false, isNew: before === undefined || needsRestart(before, text) };
+  if (before !== undefined && isEditedByHand(before)) return { path, before, text: before, isKept: true };
+  const text = config.replaceAll(DIR_PLACEHOLDERS.etc, resolve(etc)).replaceAll(DIR_PLACEHOLDERS.data, resolve(data));
+  return { path, before, text: withChecksum(servesIpv6() ? forBothFamilies(text) : text), isKept: false };
 }
 
 function forBothFamilies(text: string): string {
   return text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:');
 }
 
-/** A restart interrupts the agent's clients, so a change of IP family, or a further seed, waits for the next start. */
-function needsRestart(installed: string, text: string): boolean {
-  const compared = gainsFellowSeeds(installed, text) ? text.replace(SEEDS_LINE, () => seedsLineOf(installed)) : text;
-  return installed !== withChecksum(compared) && installed !== withChecksum(forBothFamilies(compared));
+/**
+ * Compares two contents of the configuration file. A restart interrupts the agent's clients, so a change of IP family,
+ * a further seed, or an operator's own edit waits for the next start.
+ */
+export function needsRestart(before: string, text: string): boolean {
+  if (isEditedByHand(text)) return false;
+  const compared = gainsFellowSeeds(before, text) ? text.replace(SEEDS_LINE, () => seedsLineOf(before)) : text;
+  const settingsIn = (file: string): string => forBothFamilies(file.slice(file.indexOf("\n")));
+  return settingsIn(before) !== settingsIn(compared);
 }
 
 /**

@@ -13,6 +13,7 @@ import { regionalConfigSchema } from "@patina/regional";
 import { readSecurity } from "@patina/security";
 import { parse } from "smol-toml";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { checkAgent } from "../check/check-agent.js";
 import { memberPathsIn } from "../tls/member-dir.js";
 import { readEnvironmentFile } from "./environment-file.js";
 import { FleetDir } from "./fleet-dir.js";
@@ -20,6 +21,7 @@ import { planSchema } from "./fleet-plan.js";
 import { installRegisterFlags, installVariables } from "./host-settings.js";
 import { installJoinBundle } from "./install.js";
 import { joinBundleFor, readJoinBundle } from "./join-bundle.js";
+import { checkStaged } from "./staging.js";
 
 /** File contents by path, in base64. */
 type Files = Readonly<Record<string, string>>;
@@ -141,6 +143,22 @@ test("an interrupted renewal leaves usable keys, and the next join removes its s
 
   installJoinBundle(await readJoinBundle(at("router-1.machine")), { etc: at("etc"), data: at("data") });
   expect([readdirSync(keys), await installedCertificate("global")]).toEqual([names, certificate]);
+});
+
+test("a bundle's keys are checked without replacing the host's keys", async () => {
+  unpack(released.standalone);
+  const good = await readJoinBundle(at("iad-1.machine"));
+  const files = good.files.map((it) => (it.path.endsWith("keyring.json") ? { ...it, text: "broken" } : it));
+  const bundle = { ...good, files, config: good.config.replace(/^\[checkpoint\][^[]*/m, "") };
+  const installed = (): unknown => [readdirSync(at("etc")), read("etc/iad.toml"), read("etc/tls/iad/keyring.json")];
+  const before = installed();
+  const findings = await checkStaged({ cluster: "iad", bundle }, { etc: at("etc"), data: at("data") }, async (staged) =>
+    checkAgent(at("etc/iad.toml"), {}, { purpose: "join", staged }),
+  );
+  const problems = findings.flatMap(({ level, text }) => (level === "problem" ? text : []));
+  expect(problems).toEqual([expect.stringContaining(at("etc/tls/iad/keyring.json"))]);
+  expect(problems.join()).not.toContain("staged");
+  expect(installed()).toEqual(before);
 });
 
 test("a further seed is installed without a restart, unlike a replaced seed or another setting", async () => {

@@ -1,7 +1,7 @@
 /**
  * Protects the agents that are already running on a host from a join bundle that does not belong there, such as one for
- * another node or with a port that is in use. `patina join` calls this before it writes anything. Its full check runs
- * only after the files are written, when a wrong bundle would already break the running agent's next start.
+ * another node or with a port that is in use. `patina join` calls this before its full check, which cannot
+ * tell that the bundle was meant for another host.
  */
 import { X509Certificate } from "node:crypto";
 import { createSocket } from "node:dgram";
@@ -114,7 +114,7 @@ function listenersIn(toml: string): z.infer<typeof listeners> {
 }
 
 /** Tries to bind the address, and returns the error if that fails. It tests UDP, which both gossip and DNS need. */
-async function bindFailure(address: string): Promise<NodeJS.ErrnoException | undefined> {
+export async function bindFailure(address: string): Promise<NodeJS.ErrnoException | undefined> {
   const { host, port } = parseAddress(address);
   const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
   try {

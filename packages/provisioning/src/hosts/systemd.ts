@@ -17,8 +17,9 @@ import { intendedUserOf } from "./agent-user.js";
 import { grantAgentsReadAccess } from "./host-access.js";
 import type { Directories } from "./install.js";
 import { type StartWaitOptions, watchStart } from "./start-watch.js";
+import { ensureStartedSettings, isAgentOutdated, runsWithOtherValues } from "./started-settings.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
-import { type Changes, unitsOf, type Unit } from "./units.js";
+import { agentServiceOf, type Changes, unitsOf, type Unit } from "./units.js";
 
 const UNITS = "/etc/systemd/system";
 /**
@@ -26,6 +27,7 @@ const UNITS = "/etc/systemd/system";
  * packaged unit, and would keep this release's paths after a package upgrade.
  */
 const PACKAGED_UNITS = "/lib/systemd/system";
+const DROP_IN = "patina-paths.conf";
 /** The default directories, which are hard-coded in the units. */
 export const DEFAULT_DIRECTORIES: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
 
@@ -35,8 +37,8 @@ export function hasSystemd(): boolean {
 
 /**
  * Enables and starts the host's units, and returns the agent's service name once the agent has started. A running agent
- * is restarted for a new configuration or new directories, but not for new keys, which it reloads by itself. Needs
- * root, and the agent's Unix user must exist. Throws `not-ready` if the agent waits too long for its backup store.
+ * is restarted if it started with other settings or directories, but not for new keys, which it reloads by itself.
+ * Needs root, and the agent's Unix user must exist. Throws `not-ready` if the agent waits too long for its store.
  */
 export async function startService(
   cluster: string,
@@ -58,17 +60,18 @@ export async function startService(
   try {
     // A systemd drop-in file opens the agent's sandbox to its data and program directories.
     const programDirs = [dirname(process.execPath), resolve(home)];
-    const hasNewPaths = installDropIn(agentService, dropInText(writableDirs, programDirs));
-    // Each unit's `start` holds its `systemctl` arguments. With `isNew`, the agent gets `restart` instead of `start`.
-    const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
+    const dropIn = dropInText(writableDirs, programDirs);
+    const units = unitsOf(cluster, changesSinceStart(cluster, dropIn, changes));
+    writePublic(join(dropInDirOf(cluster), DROP_IN), dropIn);
     grantAgentsReadAccess(etc);
     createMissingDirs(writableDirs, intendedUserOf(agentService));
     installUnitFiles(units);
+    // All units are enabled first, so that a host never boots with its agent alone after a failed start.
+    execFileSync("systemctl", ["enable", ...units.map(({ service }) => service)], { stdio: "pipe" });
+    // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
+    for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
     for (const unit of units) {
       ({ service: currentService } = unit);
-      execFileSync("systemctl", ["enable", currentService], { stdio: "ignore" });
-      // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
-      for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
       // The other units start only after the agent. If the agent is still waiting for its store, `systemctl` would wait
       // too, so `--no-block` makes it queue the start and return.
       if (currentService === agentService)
@@ -111,13 +114,22 @@ async function startAgent(
   return watchStart(started, nodeDir, waitOptions).finally(() => started.child.kill());
 }
 
-/**
- * Writes the drop-in, and returns whether an existing drop-in has changed, which calls for a restart. Creating the file
- * is no change. Otherwise, merely renewing keys would restart an agent that an earlier release installed without it.
- */
-function installDropIn(service: string, text: string): boolean {
-  const path = join(UNITS, `${service}.service.d`, "patina-paths.conf");
-  const before = existsSync(path) ? readFileSync(path, "utf8") : text;
-  writePublic(path, text);
-  return before !== text;
+function dropInDirOf(cluster: string): string {
+  return join(UNITS, `${agentServiceOf(cluster)}.d`);
+}
+
+/** Extends the changes that this command has `written` with those that an earlier command has left unapplied. */
+function changesSinceStart(cluster: string, dropIn: string, written: Changes): Changes {
+  const { etc } = DEFAULT_DIRECTORIES;
+  const started = ensureStartedSettings(cluster);
+  const oldDropIn = join(started?.dir ?? dropInDirOf(cluster), DROP_IN);
+  // A first drop-in is no change, or renewing keys would restart an agent that an earlier release installed without it.
+  const hasNewPaths = existsSync(oldDropIn) && readFileSync(oldDropIn, "utf8") !== dropIn;
+  const hasOldFlags = runsWithOtherValues(`patina-register@${cluster}`, join(etc, `${cluster}.register.env`), [
+    "REGISTER_FLAGS",
+  ]);
+  return {
+    isNew: written.isNew || hasNewPaths || (started !== undefined && isAgentOutdated(started, cluster, etc)),
+    registrar: hasOldFlags ? "new" : written.registrar,
+  };
 }

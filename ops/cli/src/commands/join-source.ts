@@ -1,5 +1,5 @@
 /**
- * Installs this host's configuration and keys, as the first step of `patina join`. They come either from a join bundle,
+ * Obtains this host's configuration and keys, as the first step of `patina join`. They come either from a join bundle,
  * which is a file that `patina fleet add` created for this host, or from enrolling. To enrol, the host presents a join
  * token to a signer, which is a worker that issues certificates.
  */
@@ -7,19 +7,12 @@ import { hostname } from "node:os";
 import { text as textOf } from "node:stream/consumers";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import {
-  conflictOnHost,
-  enrol,
-  type Installed,
-  installJoinBundle,
-  type JoinBundle,
-  readJoinBundle,
-} from "@patina/provisioning";
+import { conflictOnHost, enrol, type Received, readJoinBundle } from "@patina/provisioning";
 import { readTextFile } from "@patina/system";
 import { note } from "../output.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
 
-export interface InstallFlags {
+export interface SourceFlags {
   readonly etc: string;
   readonly data: string;
   readonly register?: string;
@@ -30,18 +23,15 @@ export interface InstallFlags {
   readonly wait: number;
 }
 
-/** What was installed, and the fleet's settings that the later steps need. */
-export type Joined = Installed & Pick<JoinBundle, "cluster" | "register" | "variables" | "shares_host">;
-
 const URL_START = /^[a-z]+:\/\//i;
 
 /** If a bundle conflicts with a running agent, reports that like a failed check, and returns "conflict". */
-export async function installHostFiles(sources: readonly string[], flags: InstallFlags): Promise<Joined | "conflict"> {
+export async function receiveHostFiles(sources: readonly string[], flags: SourceFlags): Promise<Received | "conflict"> {
   const namesSigners = sources.some((source) => URL_START.test(source));
-  return namesSigners ? installByToken(sources, flags) : installFromFile(sources, flags);
+  return namesSigners ? receiveByToken(sources, flags) : receiveFromFile(sources, flags);
 }
 
-async function installByToken(urls: readonly string[], flags: InstallFlags): Promise<Joined> {
+async function receiveByToken(urls: readonly string[], flags: SourceFlags): Promise<Received> {
   const wrong = urls.find((url) => !url.startsWith("https://") || !URL.canParse(url));
   if (wrong !== undefined) {
     throw new AppError("bad-request", `${wrong} is not an https:// URL`, {
@@ -58,13 +48,13 @@ async function installByToken(urls: readonly string[], flags: InstallFlags): Pro
   return enrol({ etc, data, urls, token, name, hostname: hostname(), address, waitMs, tell: note });
 }
 
-async function readToken({ token, tokenFile }: InstallFlags): Promise<string> {
+async function readToken({ token, tokenFile }: SourceFlags): Promise<string> {
   if (tokenFile === undefined) return token ?? process.env["PATINA_JOIN_TOKEN"] ?? "";
   if (tokenFile === "-") return textOf(process.stdin);
   return readTextFile(tokenFile, { code: "bad-request", hint: "Check --token-file." });
 }
 
-async function installFromFile(sources: readonly string[], flags: InstallFlags): Promise<Joined | "conflict"> {
+async function receiveFromFile(sources: readonly string[], flags: SourceFlags): Promise<Received | "conflict"> {
   const hasEnrolmentFlag = [flags.token, flags.tokenFile, flags.name, flags.address].some((it) => it !== undefined);
   if (sources.length > 1 || hasEnrolmentFlag) {
     throw new AppError(
@@ -79,7 +69,7 @@ async function installFromFile(sources: readonly string[], flags: InstallFlags):
       hint: "Use it on workers.",
     });
   const conflict = await conflictOnHost(bundle, flags);
-  if (conflict === undefined) return { ...bundle, ...installJoinBundle(bundle, flags) };
+  if (conflict === undefined) return { cluster: bundle.cluster, bundle };
   note(`${findingsText(`The join bundle of ${bundle.name}`, [conflict])}Nothing was changed on this host.`);
   process.exitCode = EXIT_CONFIG;
   return "conflict";

@@ -1,6 +1,6 @@
 /** Follows the first steps as printed, on bare hosts with the built Debian package. Only the bucket's URL is replaced. The fleet then meets faults. */
 import { execFileSync } from "node:child_process";
-import { needs, needsAll } from "@patina/base/testing";
+import { needs, needsAll, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts, Runbook } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { DebianSite, presentPackage, SETTLES_WITHIN_MS } from "../testing/debian-site.js";
@@ -117,12 +117,12 @@ async function loseRegion(): Promise<void> {
   await expect.poll(status, { timeout: SETTLES_WITHIN_MS }).toContain("routers-in-one-region");
 }
 
-test(
-  "three bare hosts serve a request, grow to two regions, and survive faults",
+test.for(thisPartOf(["bookworm", "trixie"] as const))(
+  "three bare hosts with Debian %s serve a request, grow to two regions, and survive faults",
   { ...NEEDS, timeout: 1_800_000 },
-  async () => {
+  async (suite) => {
     const deb = await presentPackage();
-    site = await DebianSite.start("iad-1", "iad-2", "iad-3", "fra-1", "fra-2");
+    site = await DebianSite.startOn(suite, "iad-1", "iad-2", "iad-3", "fra-1", "fra-2");
     await startBucket();
     await site.run(`cp ${site.hosts.share(deb)} .`);
     await site.run("cat >hello.toml", firstFile("toml"));

@@ -64,7 +64,11 @@ export class DebianSite {
 
   /** The operator can log in on each host as root, and as `admin` with sudo. */
   static async start(...names: string[]): Promise<DebianSite> {
-    const site = new DebianSite(await SystemdHosts.start(["laptop", ...names], SOFTWARE));
+    return DebianSite.startOn("bookworm", ...names);
+  }
+
+  static async startOn(suite: "bookworm" | "trixie", ...names: string[]): Promise<DebianSite> {
+    const site = new DebianSite(await SystemdHosts.start(["laptop", ...names], { ...SOFTWARE, suite }));
     onTestFinished(async () => site.hosts.stop(), SETTLES_WITHIN_MS);
     const addUser = (name: string): string =>
       `useradd --create-home ${name} && echo '${name} ALL=NOPASSWD: ALL' >/etc/sudoers.d/${name}`;

@@ -4,15 +4,17 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { outputOf, runCommand } from "../processes/commands.js";
 
-const ROOT = join(homedir(), ".cache/patina-test-programs/bookworm-systemd");
-/** The hosts are booted by their own `systemd-nspawn`, so this computer needs no systemd. */
+const CACHE = join(homedir(), ".cache/patina-test-programs");
+/** The hosts are booted by Debian 12's `systemd-nspawn`, so this computer needs no systemd. */
 const PACKAGES = "systemd,systemd-sysv,systemd-container,dbus,iproute2,curl";
 
 export function hasDebianRoot(): boolean {
-  return existsSync(ROOT);
+  return existsSync(join(CACHE, "bookworm-systemd"));
 }
 
 export interface Software {
+  /** Debian 12, which is the default, or Debian 13. */
+  readonly suite?: "bookworm" | "trixie";
   /** Further Debian packages that are installed. */
   readonly packages?: readonly string[];
   /** Packages that are only downloaded, so that `apt-get install` works on a host without a way out. */
@@ -20,8 +22,8 @@ export interface Software {
 }
 
 /** Each choice of software has its own system. */
-export async function debianRoot({ packages = [], installable = [] }: Software): Promise<string> {
-  const kept = [[ROOT, ...packages].join("+"), ...installable].join("_");
+export async function debianRoot({ suite = "bookworm", packages = [], installable = [] }: Software): Promise<string> {
+  const kept = [[join(CACHE, `${suite}-systemd`), ...packages].join("+"), ...installable].join("_");
   if (existsSync(kept)) return kept;
   mkdirSync(dirname(kept), { recursive: true });
   const unfinished = mkdtempSync(`${kept}.`);
@@ -32,7 +34,7 @@ export async function debianRoot({ packages = [], installable = [] }: Software):
       "debootstrap",
       "--variant=minbase",
       `--include=${[PACKAGES, ...packages].join()}`,
-      "bookworm",
+      suite,
       root,
     ];
     await outputOf(runCommand("unshare", ["--mount", ...debootstrap]));

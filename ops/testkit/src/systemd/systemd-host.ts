@@ -24,6 +24,8 @@ const PATH = "/usr/local/bin:/usr/sbin:/usr/bin";
 export interface Site {
   /** The Debian system, which no host changes. */
   readonly base: string;
+  /** The system whose `systemd-nspawn` boots the hosts. That of Debian 13 may need a newer glibc than this computer has. */
+  readonly launcher: string;
   /** Has a directory for each host. */
   readonly dir: string;
   /** Every host mounts this directory at /mnt/shared. */
@@ -177,8 +179,8 @@ function layOut(root: string, name: string, ip: string, { names, isBare }: Site)
   for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
 }
 
-function nspawn(name: string, root: string, { base, volume, isBare, runsContainers }: Site): string[] {
-  const libraries = join(base, `usr/lib/${machine()}-linux-gnu/systemd`);
+function nspawn(name: string, root: string, { launcher, volume, isBare, runsContainers }: Site): string[] {
+  const libraries = join(launcher, `usr/lib/${machine()}-linux-gnu/systemd`);
   // A copy for planted bugs only links to the installed packages, and those links would lead nowhere on a host.
   const packages = dirname(realpathSync(join(CHECKOUT, "node_modules/zod")));
   const software = [
@@ -188,7 +190,7 @@ function nspawn(name: string, root: string, { base, volume, isBare, runsContaine
   ];
   return [
     ...["env", `LD_LIBRARY_PATH=${libraries}`, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1"],
-    ...[join(base, "usr/bin/systemd-nspawn"), "--quiet", "--boot", `--directory=${root}`, `--machine=${name}`],
+    ...[join(launcher, "usr/bin/systemd-nspawn"), "--quiet", "--boot", `--directory=${root}`, `--machine=${name}`],
     ...["--register=no", "--keep-unit", `--network-bridge=${BRIDGE}`, "--resolv-conf=off", "--timezone=off"],
     // A passive console would fill up, and block systemd.
     ...["--link-journal=no", "--console=read-only"],

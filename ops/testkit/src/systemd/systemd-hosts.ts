@@ -45,6 +45,7 @@ export class SystemdHosts {
     }: Software & Partial<Pick<Site, "isBare" | "runsContainers">> = {},
   ): Promise<SystemdHosts> {
     const base = await debianRoot(software);
+    const launcher = software.suite === "trixie" ? await debianRoot({}) : base;
     const hold = ["sh", "-c", HOLD_BRIDGE] as const;
     const [program, ...args] = isInSandbox() ? hold : sandboxed(...hold);
     const holder = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
@@ -55,6 +56,7 @@ export class SystemdHosts {
     const ipOf = (n: number): string => `10.88.0.${FIRST_ADDRESS + n}`;
     const site: Site = {
       base,
+      launcher,
       isBare,
       runsContainers,
       dir,

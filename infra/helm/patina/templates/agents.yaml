@@ -70,7 +70,7 @@ spec:
           command:
             - sh
             - -c
-            # `join` also fails if a seed has no DNS name yet, or if the object store is down. An existing member must
+            # `join` can fail if a seed has no DNS name yet, or if the object store is down. An existing member must
             # still start, so the failure is ignored if the pod already has a configuration file.
             - |
               if [ -f "/run/patina/$POD_NAME.machine" ]; then set -- "/run/patina/$POD_NAME.machine"

@@ -45,7 +45,11 @@ export async function prepareAndCheckHost(received: Received, flags: HostFlags):
   findings.push(...loadEnvironmentFile(content, environmentFile, { isForSystemd: hasSystemd() || !start }));
 
   const checked = await checkStaged(received, flags, async (staged) => {
-    const options = { staged, started: canUseUnits(flags) ? ensureStartedSettings(cluster) : undefined };
+    const options = {
+      staged,
+      keepsVariables: planned?.isNew !== true,
+      started: canUseUnits(flags) ? ensureStartedSettings(cluster) : undefined,
+    };
     if (start && canUseUnits(flags)) {
       createUser(); // The check tests the checkpoint store as the agent's user.
       // If this host runs both kinds of agent, the router gets its own user, so that neither can read the other's keys.

@@ -184,4 +184,11 @@ describe("a worker", OPTIONS, () => {
     expect(await pidOf(AGENT)).toBe(reloaded);
     await expectWorking();
   });
+
+  test("renews its keys during that outage while its agent is stopped, as a pod does", async () => {
+    const before = await files();
+    await renew(2);
+    await host.run(`systemctl stop ${AGENT}\n${JOIN} --no-start`);
+    expect(await files()).not.toBe(before);
+  });
 });

@@ -38,6 +38,8 @@ interface CheckOptions {
   readonly staged?: Staged | undefined;
   /** The settings of the running agent, if they are known. */
   readonly started?: StartedSettings | undefined;
+  /** Set if `patina join` changes no variable. The installed files then stand in for unknown `started` settings. */
+  readonly keepsVariables?: boolean;
 }
 
 /** Parses some sections of the file, or returns undefined if they are invalid. `checkWholeFile` reports the error. */
@@ -46,7 +48,7 @@ type LoadSections = <T>(validator: z.ZodType<T>) => T | undefined;
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
-  { purpose = "check", staged, started }: CheckOptions = {},
+  { purpose = "check", staged, started, keepsVariables = false }: CheckOptions = {},
 ): Promise<readonly Finding[]> {
   const source = staged?.config ?? file;
   const loadSections = sectionsOf(source, env, staged?.redirect);
@@ -80,12 +82,12 @@ export async function checkAgent(
       return credentials === undefined ? [] : checkCertificate(credentials, memberConfig);
     });
     await add("addresses", async () => checkAddress("gossip.address", gossip.address, mustBeFree));
-    // A host that has already run under its name must be able to renew its keys, even while its resolver is down.
+    // A host that has already run with these names must be able to renew its keys, even while its resolver is down.
     const hasRun = dataConfig !== undefined && existsSync(dataConfig.node_dir);
     const former = (loadStarted ?? sectionsOf(file, env))(memberSections);
     const isNewName = !hasRun || (former !== undefined && former.gossip.advertise !== gossip.advertise);
     await add("addresses", async () => checkOwnName(memberConfig, purpose === "join-with-units" && isNewName));
-    await add("peers", async () => checkSeeds(memberConfig));
+    await add("peers", async () => checkSeeds(memberConfig, purpose !== "check" && hasRun ? former?.gossip.seeds : []));
     const { dir, key } = caDirectorySetting(memberConfig, loadSections, isRouter);
     // The last argument says whether the directory must contain the routers' CA, which only a worker requires.
     if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isRouter));
@@ -105,9 +107,11 @@ export async function checkAgent(
   // Secrets that other users can read are reported only if an operator runs this check directly, not in `patina join`.
   if (purpose === "check") findings.push(...checkSecrets(file, loadSections(privatePaths) ?? {}));
   if (storeConfig === undefined) return findings;
-  const isStoreUnchanged =
-    started?.env !== undefined &&
-    isDeepStrictEqual(storeSettingsOf(started.config, started.env), storeSettingsOf(source, env));
+  const hasSameStore = (otherFile: string, otherEnv: NodeJS.ProcessEnv): boolean =>
+    isDeepStrictEqual(storeSettingsOf(otherFile, otherEnv), storeSettingsOf(source, env));
+  const isStoreUnchanged = started?.env
+    ? hasSameStore(started.config, started.env)
+    : keepsVariables && hasSameStore(file, env);
   const setup = { memberConfig, dataConfig, credentials, isStoreUnchanged };
   return [...findings, ...(await checkStoreAsAgent(file, purpose, storeConfig, setup))];
 }

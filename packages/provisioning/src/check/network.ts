@@ -66,16 +66,19 @@ export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]
 /**
  * Tries to reach the seeds. If none responds, that is only a note, because a cluster's first agent has no peers yet. A
  * name that does not resolve is a problem, unless another seed responds, in which case its host may simply have been
- * retired.
+ * retired, or unless it is among the `formerSeeds` with which the agent has already run.
  */
-export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
+export async function checkSeeds(
+  { gossip }: Pick<DaemonConfig, "gossip">,
+  formerSeeds: readonly string[] = [],
+): Promise<readonly Finding[]> {
   const probes = await Promise.all(
     otherSeeds(gossip).map(async (seed) => ({ seed, failure: await whyUnreachable(seed) })),
   );
   const doesAnyRespond = probes.some(({ failure }) => failure === undefined);
   const unresolved = probes.filter(({ failure }) => failure?.startsWith("ENOTFOUND") === true);
   if (unresolved.length > 0) {
-    const report = doesAnyRespond ? note : problem;
+    const report = doesAnyRespond || unresolved.every(({ seed }) => formerSeeds.includes(seed)) ? note : problem;
     return unresolved.map(({ seed }) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
   }
   if (doesAnyRespond || probes.length === 0) return [];

@@ -33,7 +33,7 @@ interface ParsedSetup {
   readonly dataConfig: Pick<DaemonConfig, "node_dir"> | undefined;
   /** Also undefined if the agent uses no TLS. */
   readonly credentials: Credentials | undefined;
-  /** Whether the running agent has the same store settings, so that a restart cannot make an outage worse. */
+  /** Whether the agent already has the same store settings, so that a restart cannot make an outage worse. */
   readonly isStoreUnchanged: boolean;
 }
 
@@ -62,11 +62,9 @@ export async function checkStoreAsAgent(
   const findings = await catchAsFindings("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
     // "long" and "none" say how long to retry. An agent that can start without its store need not wait out an outage.
-    const keepsRunning = isStoreUnchanged && hasData;
-    if (!canCopyFromSeed && !keepsRunning) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
-    const reason = keepsRunning
-      ? "The agent already runs with these store settings"
-      : "The agent copies from the members";
+    const hasOwnCopy = isStoreUnchanged && hasData;
+    if (!canCopyFromSeed && !hasOwnCopy) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
+    const reason = hasOwnCopy ? "The store's settings are unchanged" : "The agent copies from the members";
     return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch((thrown: unknown) =>
       noteOutage(thrown, reason),
     );

@@ -31,6 +31,10 @@ export interface DiscoveredService extends Service {
   readonly isFailing?: boolean | undefined;
   /** True if no other host can connect to the service, so that its row gets no address. */
   readonly isUnreachable?: boolean;
+  /** Identifies one run of the service's process. When it changes, the service's checks have to pass again. */
+  readonly run?: string | undefined;
+  /** True if the port is a container's published port, at which the engine's proxy may accept connections. */
+  readonly isPublished?: boolean;
 }
 
 export interface Listing {

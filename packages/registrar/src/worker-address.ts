@@ -7,6 +7,7 @@
  */
 import { EventEmitter } from "node:events";
 import { isIP } from "node:net";
+import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
@@ -18,6 +19,7 @@ const REFRESH_EVERY_SECONDS = 5;
 const FIRST_LOOKUP_WITHIN_MS = 2000;
 /** The most IP addresses of one name that a check tries. */
 const ADDRESSES_MAX = 4;
+const DEBIAN_HOSTNAME_ADDRESS = "127.0.1.1";
 
 export interface WorkerLocation {
   /** The name or IP address that is written to the worker's rows. */
@@ -25,8 +27,8 @@ export interface WorkerLocation {
   /** The IP addresses to which `host` last resolved. Empty if it has never resolved. */
   readonly resolved: readonly string[];
   /**
-   * The addresses of the worker's own network interface that are not in `resolved`. Checks need them if the worker's
-   * name resolves to loopback, or if a NAT does not let the worker reach its own public address.
+   * The addresses of the worker's own network interface that are not in `resolved`. Checks need them if a NAT does
+   * not let the worker reach its own public address.
    */
   readonly inner: readonly string[];
 }
@@ -98,12 +100,29 @@ export class WorkerAddress implements WorkerLocation {
     if (isIP(host) !== 0) return [host];
     if (this.#pendingLookups.has(host)) return [];
     this.#pendingLookups.add(host);
-    const found = (await addressesOfName(host)).slice(0, ADDRESSES_MAX);
+    const found = (await this.#addressesForCallers(host)).slice(0, ADDRESSES_MAX);
     this.#pendingLookups.delete(host);
     // `#refresh` may have stopped waiting for this lookup, so store the result here too.
     if (found.length > 0 && host === this.host) this.resolved = found;
     return found;
   }
+
+  /**
+   * Resolves `name` as other hosts would. /etc/hosts may map a host's own name to loopback, where a check could pass
+   * although no caller can connect. Any other name on loopback is taken as intended, as in a fleet on one computer.
+   */
+  async #addressesForCallers(name: string): Promise<readonly string[]> {
+    const found = await addressesOfName(name);
+    const reachable = found.filter((ip) => !isLoopback(ip));
+    if (reachable.length > 0 || found.length === 0) return reachable;
+    const isOwnName = found.includes(DEBIAN_HOSTNAME_ADDRESS) || firstLabelOf(name) === firstLabelOf(hostname());
+    const ofInterface = isOwnName && !isLoopback(name) ? await this.#ownAddresses.find() : [];
+    return ofInterface.length > 0 ? ofInterface : found;
+  }
+}
+
+function firstLabelOf(name: string): string {
+  return name.toLowerCase().replace(/\..*/, "");
 }
 
 /** Whether there are addresses, and all of them belong to this host's own interfaces, other than loopback. */

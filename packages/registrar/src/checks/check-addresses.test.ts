@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
@@ -95,4 +95,17 @@ test("TLS needs a known authority, unless the check says otherwise", async () =>
   expect(await run({ ...check, tls_skip_verify: true }, securePort)).toContain("Success");
   vi.stubEnv("SSL_CERT_FILE", join(dir, "company.pem"));
   expect(await run(check, securePort)).toContain("Success");
+});
+
+test.each<[string, string, (socket: Socket) => unknown]>([
+  ["closes at once", "critical", (socket) => socket.end()],
+  ["greets and closes", "passing", (socket) => socket.end("hello")],
+  ["stays open", "passing", () => undefined],
+])("a published port on loopback that %s is %s", async (_, status, onConnection) => {
+  const port = await listen(createServer().on("connection", onConnection));
+  const [check] = readService({ name: "a", check: { tcp: true } }, "request").service.checks;
+  const address = { host: "127.0.0.1", port, isPublished: true };
+  expect(await probe(must(check, "a check"), address, () => [], new AbortController().signal)).toMatchObject({
+    status,
+  });
 });

@@ -71,7 +71,7 @@ export async function dial({ check, addressesOf, signal }: Attempt, host: string
 }
 
 /** Waits until `work` succeeds or fails, but for no longer than `ms`. */
-async function within(ms: number, work: Promise<unknown>): Promise<void> {
+export async function within(ms: number, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, ms);
     const end = (): void => {

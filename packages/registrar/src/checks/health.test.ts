@@ -100,3 +100,11 @@ test("a check's id that another service has, or had, is reported", () => {
   register("a");
   expect(registrations.listing().problems).toEqual([expect.stringContaining("service a: check c: service b had")]);
 });
+
+test("a restarted process does not inherit the status of its check", () => {
+  const web = readService({ Name: "web", Check: { TTL: "10m" } }, "request").service;
+  const health = start("started", web);
+  expect(resultOf(health)).toMatchObject({ status: "passing" });
+  health.syncWithListing("consul", { services: [{ ...web, run: "second" }], problems: [] });
+  expect(resultOf(health)).toMatchObject({ status: "critical" });
+});

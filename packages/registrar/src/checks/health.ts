@@ -97,12 +97,12 @@ export class HealthChecks {
     let startedCount = 0;
     for (const [key, target] of wanted) {
       const existing = this.#checksByKey.get(key)?.running;
-      const isSameAddress = isDeepStrictEqual(existing?.address, target.address);
-      const isUnchanged = isSameAddress && isDeepStrictEqual(existing?.check, target.check);
+      const isSameProcess = existing?.run === target.run && isDeepStrictEqual(existing?.address, target.address);
+      const isUnchanged = isSameProcess && isDeepStrictEqual(existing?.check, target.check);
       if (isUnchanged) continue;
       existing?.stop();
-      // An edited check keeps its status, unless its service's address has changed too.
-      this.#start(source, target, { existedAtStart: isFirstListing, replaced: isSameAddress ? existing : undefined });
+      // An edited check keeps its status, unless its service has restarted or changed its address.
+      this.#start(source, target, { existedAtStart: isFirstListing, replaced: isSameProcess ? existing : undefined });
       startedCount++;
     }
     return startedCount;

@@ -2,20 +2,24 @@
  * Runs one HTTP, TCP or gRPC probe of a health check, within the check's timeout. Any failure becomes a `critical`
  * result with a short explanation. `running-check.ts` calls this at each interval.
  */
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { messageOf } from "@patina/base";
 import type { Check } from "@patina/consul-protocol";
 import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
-import { type Attempt, connectTo, type AddressLookup } from "./connection.js";
+import { isLoopback } from "@patina/system";
+import { type Attempt, connectTo, type AddressLookup, within } from "./connection.js";
 import { LongTimer } from "./long-timer.js";
 import { probeGrpc } from "./probe-grpc.js";
 import { probeHttp } from "./probe-http.js";
 import type { Result } from "./tally.js";
 
+/** How long Docker's proxy may take to close a connection that the container has refused. */
+const PROXY_CLOSES_WITHIN_MS = 500;
+
 /** `serviceAddress` is used if the check names only a path, or no target at all. */
 export async function probe(
   check: Check,
-  serviceAddress: Address,
+  serviceAddress: Address & { readonly isPublished?: boolean },
   addressesOf: AddressLookup,
   stop: AbortSignal,
 ): Promise<Result> {
@@ -31,7 +35,7 @@ export async function probe(
     output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
   });
   try {
-    let run = probeTcp;
+    let run = serviceAddress.isPublished === true && !check.usesTls ? probePublishedPort : probeTcp;
     if (check.kind === "http") run = probeHttp;
     else if (check.kind === "grpc") run = probeGrpc;
     return withTitle(await run({ check, addressesOf, signal: probeOver.signal }, target));
@@ -47,6 +51,21 @@ export async function probe(
 
 async function probeTcp(attempt: Attempt, target: string): Promise<Result> {
   await connectTo(attempt, parseAddress(target));
+  return { status: "passing", output: "Success" };
+}
+
+/**
+ * On loopback and IPv6, Docker's proxy accepts every connection to a published port, and closes it if the container
+ * refuses its own. There, a connection counts only if it stays open or delivers data.
+ */
+async function probePublishedPort(attempt: Attempt, target: string): Promise<Result> {
+  const socket = await connectTo(attempt, parseAddress(target));
+  if (socket.remoteFamily !== "IPv4" || isLoopback(socket.remoteAddress ?? "")) {
+    const waitMs = Math.min(PROXY_CLOSES_WITHIN_MS, attempt.check.timeoutMs / 2);
+    await within(waitMs, Promise.race([once(socket, "data"), once(socket, "end")]));
+    if (socket.bytesRead === 0 && !socket.readable)
+      throw new Error("the connection was closed at once, as happens if nothing listens in the container");
+  }
   return { status: "passing", output: "Success" };
 }
 

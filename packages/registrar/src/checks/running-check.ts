@@ -11,6 +11,7 @@
  */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
+import type { DiscoveredService } from "../listing.js";
 import type { WorkerLocation } from "../worker-address.js";
 import { LongTimer } from "./long-timer.js";
 import { probe } from "./probe.js";
@@ -29,7 +30,7 @@ export interface CheckEvents {
   readonly onCriticalTooLong: () => void;
 }
 
-export interface CheckTarget {
+export interface CheckTarget extends Pick<DiscoveredService, "run" | "isPublished"> {
   readonly check: Check;
   /** The service's address. An empty host stands for the worker's host, which may change while the check runs. */
   readonly address: Address;
@@ -49,6 +50,8 @@ export interface InitialState extends Result {
 export class RunningCheck {
   readonly check: Check;
   readonly address: Address;
+  readonly run: string | undefined;
+  readonly #isPublished: boolean;
   readonly #mayProbeAnyAddress: boolean;
   readonly #worker: WorkerLocation;
   readonly #events: CheckEvents;
@@ -62,13 +65,15 @@ export class RunningCheck {
   #deregisterTimer: LongTimer | undefined;
 
   constructor(
-    { check, address, isImplied }: CheckTarget,
+    { check, address, isImplied, run, isPublished = false }: CheckTarget,
     worker: WorkerLocation,
     initial: InitialState,
     events: CheckEvents,
   ) {
     this.check = check;
     this.address = address;
+    this.run = run;
+    this.#isPublished = isPublished;
     this.#mayProbeAnyAddress = isImplied;
     this.#worker = worker;
     this.#events = events;
@@ -129,7 +134,11 @@ export class RunningCheck {
 
   /** Probes once, and schedules the next probe. */
   async #probe(quickTries: number, failuresToIgnore = 0): Promise<void> {
-    const serviceAddress = { ...this.address, host: this.address.host || this.#worker.host };
+    const serviceAddress = {
+      ...this.address,
+      host: this.address.host || this.#worker.host,
+      isPublished: this.#isPublished,
+    };
     const result = await probe(
       this.check,
       serviceAddress,

@@ -18,12 +18,14 @@ export interface WantedCheck extends CheckTarget {
 /** Returns the checks of the started services, and the checks defined outside any service, by `checkKey`. */
 export function wantedChecks(source: SourceName, { services, checks = [] }: Listing): Map<string, WantedCheck> {
   const startedServices = services.filter(({ state = "started" }) => state === "started");
-  const inServices = startedServices.flatMap(({ id, host, port, checks: serviceChecks }) =>
+  const inServices = startedServices.flatMap(({ id, host, port, run, isPublished = false, checks: serviceChecks }) =>
     serviceChecks.map((check) => ({
       serviceId: id,
       isSeparate: false,
       check,
       address: { host, port },
+      run,
+      isPublished,
       // If neither the service nor the check names a host, any of the worker's addresses may be probed.
       isImplied: host === "" && !hasUserChosenHost(check, source),
     })),

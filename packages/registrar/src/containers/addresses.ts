@@ -87,7 +87,7 @@ function inNetwork({ Config, NetworkSettings }: Container, port: number, setting
 }
 
 /** Whether clients connect to the container's ports directly, so that they need not be published. */
-function isDirect({ HostConfig }: Container, { isInternal }: ContainerSettings): boolean {
+export function isDirect({ HostConfig }: Container, { isInternal }: ContainerSettings): boolean {
   return isInternal || HostConfig?.NetworkMode === "host";
 }
 

@@ -8,6 +8,7 @@ export interface Container {
   readonly Id: string;
   readonly State: {
     readonly Status: string;
+    readonly StartedAt?: string;
     readonly Health?: {
       readonly Status?: string;
       readonly Log?: readonly { readonly Output?: string }[] | null;

@@ -8,7 +8,7 @@ import { type Check, readService } from "@patina/consul-protocol";
 import type { DiscoveredService, Listing } from "../listing.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
-import { reachableAddressOf } from "./addresses.js";
+import { isDirect, reachableAddressOf } from "./addresses.js";
 import { sharedNameWarnings } from "./compose-names.js";
 import { type ContainerContext, type NamedService, nameServices } from "./service-names.js";
 
@@ -87,6 +87,8 @@ function buildService(
     checks: [...service.checks, ...extraChecks],
     ...stateOf(container),
     isUnreachable: place === undefined,
+    run: container.State.StartedAt,
+    isPublished: !isDirect(container, settings),
   };
 }
 

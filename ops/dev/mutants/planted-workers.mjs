@@ -1,10 +1,24 @@
-/** Planted bugs in removals of workers, and in the names of hosts. */
+/** Planted bugs in removals of workers, in the names of hosts, and in the health of their containers. */
 const STORE = "packages/database/src";
 const RULES = `${STORE}/workers/dropped-rows.test.ts`;
 const HISTORIES = "ops/sim/src/explore/removals/removals.sized.test.ts";
 const ABSENCES = "packages/endpoints/src/absences.test.ts";
 
 export const PLANTED_WORKERS = [
+  {
+    name: "workers: a container that never served counts as crashed",
+    file: "packages/registrar/src/containers/lives.ts",
+    from: " || life.served.length === 0",
+    to: "",
+    test: "packages/registrar/src/containers/crash-watch.test.ts",
+  },
+  {
+    name: "workers: a restarted container keeps its passing check",
+    file: "packages/registrar/src/checks/health.ts",
+    from: "existing?.run === target.run && ",
+    to: "",
+    test: "packages/registrar/src/checks/health.test.ts",
+  },
   {
     name: "workers: an automatic removal claims the rows",
     file: `${STORE}/workers/worker-rows.ts`,

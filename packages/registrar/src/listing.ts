@@ -16,12 +16,18 @@ export function describeServiceOrWorker(serviceId: string): string {
   return serviceId === WHOLE_WORKER ? "the worker" : `service ${serviceId}`;
 }
 
+export interface Reason {
+  /** A short description that stays the same while a service keeps failing, unlike `output`. */
+  readonly cause: string;
+  readonly output: string;
+}
+
 /** A service as its source reports it. */
 export interface DiscoveredService extends Service {
   /** The state according to the source, which defaults to `started`. A failing check turns `started` into `stopped`. */
   readonly state?: "created" | "started" | "stopped";
-  /** The output of a failing check that the source runs itself, such as Docker's `HEALTHCHECK`. */
-  readonly failure?: string | undefined;
+  /** A failure that the source itself has seen, such as a container's crash or its failing `HEALTHCHECK`. */
+  readonly failure?: Reason | undefined;
   /** The results of checks that the source runs itself, as Consul does. They count like the registrar's own checks. */
   readonly results?: readonly { readonly name: string; readonly status: CheckStatus; readonly output: string }[];
   /**
@@ -56,4 +62,6 @@ export interface Listing {
 
 export interface Source {
   list(): Promise<Listing>;
+  /** Receives the services of the last listing that are started and pass their checks. */
+  noteStarted?(services: readonly DiscoveredService[]): void;
 }

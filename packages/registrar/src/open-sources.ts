@@ -70,7 +70,8 @@ export async function openSources(
 ): Promise<Opened> {
   const stateLocation = { dir: stateDir, worker: self.node };
   const sources = new Map<SourceName, WatchedSource>();
-  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withCurrentHost(address, docker)));
+  if (docker !== undefined)
+    sources.set("docker", new Docker(docker.socket, withCurrentHost(address, docker), stateLocation));
   const takesTtlUpdates = consul !== undefined; // Services update their TTL checks through the imitated Consul agent.
   if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, stateLocation, takesTtlUpdates));
 

@@ -9,12 +9,12 @@
 import { FAILING_TAG, formatAddress } from "@patina/endpoints";
 import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
 import { type Lease, leaseReportOf, shortLine } from "./lease.js";
-import { type DiscoveredService, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
+import { type DiscoveredService, type Reason, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
 import type { OwnRows } from "./own-rows.js";
 import type { Row, StoredRows } from "./row-changes.js";
 import type { Say } from "./say.js";
 import { UnlistedRows } from "./unlisted-row.js";
-import { countsAsFailing, type Reason, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.js";
+import { countsAsFailing, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.js";
 import type { WorkerLocation } from "./worker-address.js";
 
 export interface RowSyncOptions {
@@ -66,6 +66,7 @@ export class RowSync {
     // 2. Decide each service's state, and build its row.
     const checks = health.checks();
     const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
+    source.noteStarted?.(judged.filter(({ state }) => state === "started").map(({ service }) => service));
     const wantedRows = new Map(judged.map((it) => [it.service.id, this.#buildRow(it.service, it)]));
     const warnings = judged.flatMap(({ service, warning }) =>
       warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],

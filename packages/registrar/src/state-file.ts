@@ -7,13 +7,14 @@
  * - `reports`: the last update of each TTL check.
  * - `files`: the last valid content of each service file.
  * - `follows`: a marker that the registrar is mirroring a real Consul agent.
+ * - `containers`: which containers have served, restarted or been asked to stop.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { removeDurably, writeSecret } from "@patina/system";
 
-const KINDS = ["registered", "additions", "reports", "files", "follows"] as const;
+const KINDS = ["registered", "additions", "reports", "files", "follows", "containers"] as const;
 
 export class StateFile<T> {
   readonly path: string;

@@ -39,8 +39,11 @@ test.each<[Partial<Evidence>, boolean]>([
   [{}, false],
   [{ checks: [check("critical")] }, true],
   [{ earlier: "stopped", checks: [check("passing", true)] }, true],
-  [{ service: { state: "stopped", failure: "" } }, true],
-  [{ service: { state: "stopped", failure: "" }, maintenance: "deploy" }, false],
+  [{ service: { state: "stopped", failure: { cause: "HEALTHCHECK fails", output: "" } } }, true],
+  [
+    { service: { state: "stopped", failure: { cause: "HEALTHCHECK fails", output: "" } }, maintenance: "deploy" },
+    false,
+  ],
   [{ checks: [check("critical")], maintenance: "deploy" }, false],
   [{ service: { state: "stopped" }, checks: [check("critical")] }, false],
   [{ service: { state: "created" } }, false],

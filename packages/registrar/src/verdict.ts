@@ -5,7 +5,7 @@
  */
 import { isFailing as isFailureCause } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
-import type { DiscoveredService } from "./listing.js";
+import type { DiscoveredService, Reason } from "./listing.js";
 
 export interface SeenCheck extends Result {
   readonly name: string;
@@ -24,12 +24,6 @@ export interface Evidence {
   readonly isOnlyPassing: boolean;
 }
 
-export interface Reason {
-  /** A short description that stays the same while a check keeps failing, unlike `output`. */
-  readonly cause: string;
-  readonly output: string;
-}
-
 export interface Verdict {
   readonly state: string;
   readonly reason?: Reason;
@@ -37,15 +31,12 @@ export interface Verdict {
 }
 
 export function verdictOn(evidence: Evidence): Verdict {
-  // `failure` is set if the source's own check, such as Docker's HEALTHCHECK, has failed.
-  const { state: stateAtSource = "started", failure: failedHealthcheckOutput } = evidence.service;
-  const isDownWithoutFailedCheck = stateAtSource !== "started" && failedHealthcheckOutput === undefined;
-  if (isDownWithoutFailedCheck) return { state: stateAtSource }; // For example, the container has exited.
-  // If several reasons apply, maintenance is reported first, then the source's check, and then the registrar's checks.
+  const { state: stateAtSource = "started", failure } = evidence.service;
+  if (stateAtSource !== "started" && failure === undefined) return { state: stateAtSource }; // As after `docker stop`.
+  // If several reasons apply, maintenance is reported first, then the source's failure, and then the registrar's checks.
   if (evidence.maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${evidence.maintenance}`, output: "" } };
-  if (failedHealthcheckOutput !== undefined)
-    return { state: stateAtSource, reason: { cause: "HEALTHCHECK fails", output: failedHealthcheckOutput } };
+  if (failure !== undefined) return { state: stateAtSource, reason: failure };
   return verdictOnChecks(evidence);
 }
 
@@ -87,7 +78,7 @@ export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredServi
   // failed, as Kubernetes does for a pod, believe the source.
   const { isFailing: hasFailedAtSource, state: stateAtSource = "started" } = atSource;
   if (hasFailedAtSource !== undefined) return hasFailedAtSource;
-  // Two cases remain. A container that has exited is no failure. A container that runs is stopped here only because it
+  // Two cases remain. A container that was stopped is no failure. A container that runs is stopped here only because it
   // was stopped before the registrar's restart, and it counts as failing until its checks have finished.
   return stateAtSource === "started";
 }

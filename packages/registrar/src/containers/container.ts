@@ -2,13 +2,23 @@
  * The types for `patina register --docker`, which registers a host's containers as services. `Container` is a container
  * as Docker's or Podman's API describes it, and `ContainerSettings` holds the command's options.
  */
+import type { Reason } from "../listing.js";
+
+type Ports = Readonly<Record<string, readonly { readonly HostIp: string; readonly HostPort: string }[] | null>> | null;
 
 /** The fields that the registrar uses from the response to `GET /containers/ID/json`. */
 export interface Container {
   readonly Id: string;
+  /** How often the restart policy has restarted the container since a user started it. */
+  readonly RestartCount?: number;
   readonly State: {
     readonly Status: string;
     readonly StartedAt?: string;
+    readonly FinishedAt?: string;
+    readonly ExitCode?: number;
+    readonly OOMKilled?: boolean;
+    /** Why the engine could not start the container. */
+    readonly Error?: string;
     readonly Health?: {
       readonly Status?: string;
       readonly Log?: readonly { readonly Output?: string }[] | null;
@@ -22,15 +32,23 @@ export interface Container {
     /** In seconds. */
     readonly StopTimeout?: number | null;
   };
-  readonly HostConfig?: { readonly NetworkMode?: string };
+  readonly HostConfig?: {
+    readonly NetworkMode?: string;
+    readonly PortBindings?: Ports;
+    readonly PublishAllPorts?: boolean;
+    readonly RestartPolicy?: { readonly Name?: string };
+  };
   readonly NetworkSettings?: {
-    readonly Ports?: Readonly<
-      Record<string, readonly { readonly HostIp: string; readonly HostPort: string }[] | null>
-    > | null;
+    readonly Ports?: Ports;
     readonly Networks?: Readonly<
       Record<string, { readonly IPAddress?: string; readonly GlobalIPv6Address?: string }>
     > | null;
   };
+}
+
+export interface JudgedContainer extends Container {
+  /** Set if the container has crashed, or keeps restarting. */
+  readonly crash?: Reason;
 }
 
 export interface ContainerSettings {

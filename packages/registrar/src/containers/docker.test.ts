@@ -1,9 +1,15 @@
 /** Which containers are inspected, and what a failed inspection does. A small server sends Docker's answers. */
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { Docker } from "./docker.js";
+
+const state = { dir: mkdtempSync(join(tmpdir(), "patina-docker-")), worker: "w" };
+afterAll(() => rmSync(state.dir, { recursive: true }));
 
 test("only a changed container is inspected, and it keeps its check if that fails", async () => {
   const listed = ["web", "old", "odd"].map((Id) => ({ Id, State: "running", Status: "Up 1 second" }));
@@ -19,7 +25,7 @@ test("only a changed container is inspected, and it keeps its check if that fail
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
-  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings);
+  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings, state);
 
   const first = await docker.list();
   expect(first.services).toMatchObject([{ id: "web", state: "started", checks: [{ kind: "tcp" }] }, { id: "old" }]);
@@ -44,7 +50,7 @@ test("Podman's container that starts and begins to stop between two polls is not
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
-  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings);
+  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings, state);
   await docker.list();
   listed = [];
   const noticed = new AbortController();
@@ -60,7 +66,7 @@ test("a poll of Podman that returns no list triggers a listing, which reports th
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
-  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings);
+  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings, state);
   await docker.list();
   body = "{}";
   const noticed = new AbortController();

@@ -15,9 +15,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import type { Listing, Source } from "../listing.js";
+import type { DiscoveredService, Listing, Source } from "../listing.js";
+import type { StateLocation } from "../state-file.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
+import { CrashWatch } from "./crash-watch.js";
 import { DockerApi } from "./docker-api.js";
+import type { Sighting } from "./lives.js";
 import { servicesOf } from "./services.js";
 import { signalMeansStopping } from "./stop-signal.js";
 
@@ -27,7 +30,10 @@ const RELEVANT_ACTIONS = /^(create|start|restart|die|stop|kill|pause|unpause|des
 
 interface DockerEvent {
   readonly Action?: string;
-  readonly Actor?: { readonly ID?: string; readonly Attributes?: { readonly signal?: string } };
+  readonly Actor?: {
+    readonly ID?: string;
+    readonly Attributes?: { readonly signal?: string; readonly exitCode?: string };
+  };
 }
 
 /** The fields that the registrar uses from an entry of `GET /containers/json`. */
@@ -48,17 +54,22 @@ interface CachedContainer {
   failure?: string | undefined;
   /** When the container received each signal since it started. */
   readonly signals: Map<string, number>;
+  /** Whether a `stop` event has arrived since the container started. */
+  hasStopEvent?: boolean;
+  lastExitCode?: number;
 }
 
 export class Docker implements Source {
   readonly #api: DockerApi;
   readonly #settings: ContainerSettings;
+  readonly #crashes: CrashWatch;
   readonly #cache = new Map<string, CachedContainer>();
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #runningIds = "";
 
   /** `place` is the path of a socket, or a `tcp://` URL. */
-  constructor(place: string, settings: ContainerSettings) {
+  constructor(place: string, settings: ContainerSettings, state: StateLocation) {
+    this.#crashes = new CrashWatch(state);
     this.#api = new DockerApi(place);
     this.#settings = settings;
   }
@@ -74,14 +85,23 @@ export class Docker implements Source {
     for (const id of cachedIds) if (!ids.has(id)) this.#cache.delete(id);
     await mapLimited(listed, async (entry) => this.#inspectIfChanged(entry));
     const containers = listed.map((entry) => ({ id: shortId(entry), ...this.#ensureCacheEntry(entry.Id) }));
-    const { services, problems } = servicesOf(containers.flatMap(withStopSignalApplied), this.#settings);
+    const judged = this.#crashes.judgeAll(containers.flatMap(sightingOf), ids, systemNow().wallMs);
+    const { services, problems } = servicesOf(judged, this.#settings);
     const failed = containers.filter(({ failure }) => failure !== undefined);
     return {
       services,
-      problems: [...problems, ...failed.map(({ id, failure }) => `container ${id} cannot be inspected: ${failure}`)],
+      problems: [
+        ...problems,
+        ...this.#crashes.takeProblems(),
+        ...failed.map(({ id, failure }) => `container ${id} cannot be inspected: ${failure}`),
+      ],
       // The services of a container that could never be inspected are unknown, so keep all rows that start with its id.
       mayHave: (serviceId) => failed.some(({ id, container }) => container === undefined && serviceId.startsWith(id)),
     };
+  }
+
+  noteStarted(services: readonly DiscoveredService[]): void {
+    this.#crashes.noteStarted(services, systemNow().wallMs);
   }
 
   async watch(onChanged: () => void, signal: AbortSignal): Promise<void> {
@@ -101,7 +121,7 @@ export class Docker implements Source {
       cached.failure = messageOf(thrown).replace(entry.Id, "ID");
       // Keep the last inspection's result, but believe the list if it says that the container is no longer running.
       if (cached.container !== undefined && entry.State !== undefined && entry.State !== "running")
-        cached.container = { ...cached.container, State: { Status: entry.State } };
+        cached.container = { ...cached.container, State: { ...cached.container.State, Status: entry.State } };
     }
   }
 
@@ -113,7 +133,10 @@ export class Docker implements Source {
     while (!signal.aborted) {
       try {
         const input = await this.#api.open(`/events?filters=${encodeURIComponent('{"type":["container"]}')}`, signal);
-        for (const cached of this.#cache.values()) cached.inspectedSummary = undefined;
+        for (const cached of this.#cache.values()) {
+          cached.inspectedSummary = undefined;
+          cached.hasStopEvent = false;
+        }
         onChanged();
         for await (const line of createInterface({ input }))
           if (this.#applyEvent(JSON.parse(line) as DockerEvent)) onChanged();
@@ -126,12 +149,12 @@ export class Docker implements Source {
 
   /**
    * Polls Podman, which sends no event when it begins to stop a container, but stops listing it as running. The loop
-   * also retries failed inspections.
+   * also retries failed inspections, and notices the end of a crash loop.
    */
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const hasFailedInspection = [...this.#cache.values()].some(({ failure }) => failure !== undefined);
-      if (hasFailedInspection) onChanged();
+      if (hasFailedInspection || systemNow().wallMs >= this.#crashes.reviewAtMs) onChanged();
       if (this.#api.isPodman) {
         const running = await this.#api.read<ListEntry[]>("/containers/json").catch(() => undefined);
         // A failed request counts as a change, so that `list` runs into the same error, and reports it.
@@ -149,6 +172,8 @@ export class Docker implements Source {
     // Docker sends a `kill` event for every signal, including those that do not stop the container.
     if (Action === "kill") cached.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
     if (Action === "start") cached.signals.clear();
+    if (Action === "start" || Action === "stop") cached.hasStopEvent = Action === "stop";
+    if (Action === "die" && Attributes?.exitCode !== undefined) cached.lastExitCode = Number(Attributes.exitCode);
     return true;
   }
 
@@ -163,11 +188,12 @@ export class Docker implements Source {
  * Marks a container as stopping as soon as it has received its stop signal, so that its connections can drain before it
  * exits.
  */
-function withStopSignalApplied({ container, signals }: CachedContainer): Container[] {
+function sightingOf({ container, signals, hasStopEvent = false, lastExitCode }: CachedContainer): Sighting[] {
   if (container === undefined) return [];
   const { monotonicMs } = systemNow();
   const isStopping = [...signals].some(([signal, atMs]) => signalMeansStopping(container, signal, monotonicMs - atMs));
-  return [isStopping ? { ...container, State: { Status: "stopping" } } : container];
+  const State = isStopping ? { ...container.State, Status: "stopping" } : container.State;
+  return [{ container: { ...container, State }, hasStopEvent, lastExitCode }];
 }
 
 /**

@@ -9,7 +9,7 @@
  */
 import { usablePorts } from "./addresses.js";
 import { composeName } from "./compose-names.js";
-import { type Container, type ContainerSettings, shortId } from "./container.js";
+import { type ContainerSettings, type JudgedContainer, shortId } from "./container.js";
 import { type Labels, portsWith, unknownLabels, valueFor } from "./labels.js";
 
 /** These labels apply only to the main service. */
@@ -18,7 +18,7 @@ const MAIN_SERVICE_LABEL = /^patina\.(port|check)$/;
 const ANY_SERVICE_LABEL = /^(patina\.(?!ignore)|SERVICE_(TAGS|CHECK_))/;
 
 export interface ContainerContext {
-  readonly container: Container;
+  readonly container: JudgedContainer;
   readonly labels: Labels;
   readonly settings: ContainerSettings;
   /** Reports a problem. The text continues a sentence that starts with the container's id. */

@@ -6,7 +6,7 @@
 import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
 import type { DiscoveredService, Listing } from "../listing.js";
-import { type Container, type ContainerSettings, shortId } from "./container.js";
+import { type ContainerSettings, type JudgedContainer, shortId } from "./container.js";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
 import { isDirect, reachableAddressOf } from "./addresses.js";
 import { sharedNameWarnings } from "./compose-names.js";
@@ -18,7 +18,7 @@ const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i
  * A container with an invalid label is left out, except that an invalid `SERVICE_CHECK_*` only disables those checks.
  * Problems are reported only for running containers.
  */
-export function servicesOf(containers: readonly Container[], settings: ContainerSettings): Listing {
+export function servicesOf(containers: readonly JudgedContainer[], settings: ContainerSettings): Listing {
   const services: DiscoveredService[] = [];
   const problems: string[] = [];
   const wanted = containers.filter((it) => !isIgnored(labelsOf(it)));
@@ -86,10 +86,19 @@ function buildService(
     ...service,
     checks: [...service.checks, ...extraChecks],
     ...stateOf(container),
-    isUnreachable: place === undefined,
+    isUnreachable: place === undefined && !hasLostAddress(context),
     run: container.State.StartedAt,
     isPublished: !isDirect(container, settings),
   };
+}
+
+/**
+ * Whether the container crashed before the registrar saw the address that the engine chose for it. Its row then gets
+ * the worker's address, because a machine without an address is not counted as failing.
+ */
+function hasLostAddress({ container: { crash, State, HostConfig }, settings }: ContainerContext): boolean {
+  const isChosenAtStart = settings.isInternal || HostConfig?.PublishAllPorts === true;
+  return crash !== undefined && State.Status !== "running" && isChosenAtStart;
 }
 
 function tagsFromLabels(labels: Labels, port: number | undefined): string[] {
@@ -122,8 +131,10 @@ function traefikTags({ container, labels, settings, say }: ContainerContext): st
     .sort();
 }
 
-function stateOf({ State: { Status, Health } }: Container): Pick<DiscoveredService, "state" | "failure"> {
+function stateOf({ State: { Status, Health }, crash }: JudgedContainer): Pick<DiscoveredService, "state" | "failure"> {
+  if (crash !== undefined) return { state: "stopped", failure: crash };
   if (Status !== "running") return { state: Status === "created" ? "created" : "stopped" };
-  if (Health?.Status === "unhealthy") return { state: "stopped", failure: Health.Log?.at(-1)?.Output ?? "" };
+  if (Health?.Status === "unhealthy")
+    return { state: "stopped", failure: { cause: "HEALTHCHECK fails", output: Health.Log?.at(-1)?.Output ?? "" } };
   return { state: Health?.Status === "starting" ? "created" : "started" };
 }

@@ -10,6 +10,7 @@ import type { PatinaClient } from "@patina/api/client";
 import type { Self } from "@patina/consul-protocol";
 import { relayToConsulListener, relayToOwnAgent } from "./consul/catalog-relay.js";
 import { ConsulAgent } from "./consul/consul-agent.js";
+import { type ReadOtherRows, readOtherRows } from "./containers/compose-names.js";
 import type { ContainerSettings } from "./containers/container.js";
 import { Docker } from "./containers/docker.js";
 import { ServiceFiles } from "./files/service-files.js";
@@ -70,8 +71,10 @@ export async function openSources(
 ): Promise<Opened> {
   const stateLocation = { dir: stateDir, worker: self.node };
   const sources = new Map<SourceName, WatchedSource>();
-  if (docker !== undefined)
-    sources.set("docker", new Docker(docker.socket, withCurrentHost(address, docker), stateLocation));
+  if (docker !== undefined) {
+    const readOthers: ReadOtherRows = async (apps) => readOtherRows(client, self.node, apps);
+    sources.set("docker", new Docker(docker.socket, withCurrentHost(address, docker), stateLocation, readOthers));
+  }
   const takesTtlUpdates = consul !== undefined; // Services update their TTL checks through the imitated Consul agent.
   if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, stateLocation, takesTtlUpdates));
 

@@ -4,7 +4,9 @@
  * `--internal` it is the container's own IP address.
  */
 import { isLoopback } from "@patina/system";
+import { isUnlabelled } from "./compose-names.js";
 import type { Container, ContainerSettings } from "./container.js";
+import { labelsOf, portsWith } from "./labels.js";
 
 export interface ContainerAddress {
   /** The IP address, or empty for the worker's own address. */
@@ -18,6 +20,32 @@ export interface AddressResult {
   readonly place?: ContainerAddress;
   /** Why there is no address or, if `place` is set, a warning that it was chosen from several networks. */
   readonly problem?: string;
+}
+
+/**
+ * Gives a container with `--network container:vpn` the addresses of `vpn`. Several containers may share those, so it
+ * gets only the ports that it exposes or names in a label. A labelled container without such ports gets them all.
+ */
+export function withSharedNetwork<T extends Container>(container: T, all: readonly Container[]): T {
+  const { Config, HostConfig, NetworkSettings } = container;
+  const [, name] = /^container:(.+)/.exec(HostConfig?.NetworkMode ?? "") ?? [];
+  // Podman fills in the shared ports by itself.
+  if (name === undefined || Object.values(NetworkSettings?.Ports ?? {}).some((it) => it?.length)) return container;
+  const owner = all.find(({ Name }) => Name === `/${name}`) ?? all.find(({ Id }) => Id.startsWith(name));
+  if (owner === undefined) return container;
+  const labels = labelsOf(container);
+  const ownPorts = [...Object.keys(Config.ExposedPorts ?? {}), labels["patina.port"] ?? ""]
+    .flatMap((text) => parseInt(text, 10) || [])
+    .concat(portsWith(labels, "NAME"));
+  if (ownPorts.length === 0 && isUnlabelled(labels)) return container;
+  const ports = Object.entries(owner.NetworkSettings?.Ports ?? {}).filter(
+    ([key]) => ownPorts.length === 0 || ownPorts.includes(parseInt(key, 10)),
+  );
+  return {
+    ...container,
+    HostConfig: { ...HostConfig, NetworkMode: owner.HostConfig?.NetworkMode ?? "" },
+    NetworkSettings: { ...owner.NetworkSettings, Ports: Object.fromEntries(ports) },
+  };
 }
 
 /**

@@ -2,11 +2,17 @@
  * Derives an app's name from Docker Compose's labels, for containers that have neither `patina.app` nor `SERVICE_NAME`.
  * The service `db` of the project `shop` becomes `db`, or `shop-db` with `--compose-names project`.
  */
-import type { Container, ContainerSettings } from "./container.js";
-import { type Labels, labelsOf } from "./labels.js";
+import type { PatinaClient } from "@patina/api/client";
+import { messageOf } from "@patina/base";
+import { type MachineRow, metaOf } from "@patina/endpoints";
+import type { DiscoveredService } from "../listing.js";
+import type { ContainerSettings } from "./container.js";
+import type { Labels } from "./labels.js";
 
 const COMPOSE_SERVICE = "com.docker.compose.service";
 const COMPOSE_PROJECT = "com.docker.compose.project";
+/** The key in a row's `meta` from which the registrars of other hosts learn the project. */
+const PROJECT_KEY = "patina_compose_project";
 
 export function composeName(labels: Labels, { composeNames }: ContainerSettings): string | undefined {
   const service = labels[COMPOSE_SERVICE];
@@ -14,22 +20,64 @@ export function composeName(labels: Labels, { composeNames }: ContainerSettings)
   return project && service ? `${project}-${service}` : service;
 }
 
+/** Whether only Compose's labels make the container a service, so that the user may not care about its registration. */
+export function isUnlabelled(labels: Labels): boolean {
+  return !Object.keys(labels).some((key) => /^(patina\.|SERVICE_(\d+_|NAME$|TAGS$|CHECK_))/.test(key));
+}
+
+/** Compose also writes its service label into the images that it builds, but sets these labels only on containers. */
+export function isStartedByCompose(labels: Labels): boolean {
+  return ["config-hash", "container-number", "oneoff"].some((key) => `com.docker.compose.${key}` in labels);
+}
+
+/** The metadata that records a main service's project, unless a label or `--compose-names` confirms the app's name. */
+export function projectMeta(labels: Labels, { composeNames }: ContainerSettings): Record<string, string> {
+  const project = labels[COMPOSE_PROJECT];
+  const isConfirmed = (composeNames ?? labels["patina.app"] ?? labels["SERVICE_NAME"]) !== undefined;
+  return isConfirmed || project === undefined ? {} : { [PROJECT_KEY]: project };
+}
+
+/** Reads the started rows of these apps on the region's other workers. */
+export type ReadOtherRows = (apps: readonly string[]) => Promise<readonly MachineRow[]>;
+
 /**
- * Warns if Compose projects share a service name. Two projects that each have a `db` would become one app, which is
- * rarely intended.
+ * Warns if one of this host's Compose services shares its name with another project in the region. Two projects that
+ * each have a `db` become one app, which is rarely intended.
  */
-export function sharedNameWarnings(containers: readonly Container[]): string[] {
+export async function sharedNameWarnings(
+  services: readonly DiscoveredService[],
+  readOthers: ReadOtherRows,
+): Promise<string[]> {
   const projects = new Map<string, Set<string>>();
-  for (const labels of containers.filter(({ State }) => State.Status === "running").map(labelsOf)) {
-    const { [COMPOSE_SERVICE]: name, [COMPOSE_PROJECT]: project } = labels;
-    if (name === undefined || project === undefined || (labels["patina.app"] ?? labels["SERVICE_NAME"]) !== undefined)
-      continue;
-    projects.set(name, (projects.get(name) ?? new Set<string>()).add(project));
+  const add = (app: string, project: string | undefined): void => {
+    if (project !== undefined) projects.set(app, (projects.get(app) ?? new Set<string>()).add(project));
+  };
+  for (const { app, meta, state } of services) if (state === "started") add(app, meta[PROJECT_KEY]);
+  if (projects.size === 0) return [];
+  const warnings: string[] = [];
+  try {
+    for (const row of await readOthers([...projects.keys()])) add(String(row["app"]), metaOf(row)[PROJECT_KEY]);
+  } catch (thrown) {
+    warnings.push(`cannot compare Compose projects with those of other hosts: ${messageOf(thrown)}`);
   }
-  return [...projects]
-    .filter(([, { size }]) => size > 1)
-    .map(
-      ([name, projectNames]) =>
-        `the Compose projects ${[...projectNames].sort().join(", ")} share the app ${name}: set patina.app, or choose with --compose-names`,
+  for (const [app, names] of projects) {
+    if (names.size === 1) continue;
+    warnings.push(
+      `the Compose projects ${[...names].sort().join(", ")} share the app ${app}: set patina.app, or choose with --compose-names`,
     );
+  }
+  return warnings;
+}
+
+export async function readOtherRows(
+  client: PatinaClient,
+  worker: string,
+  apps: readonly string[],
+): Promise<MachineRow[]> {
+  const { columns } = await client.query("SELECT * FROM machines LIMIT 0");
+  if (!columns.includes("meta")) return []; // The first release's schema has no place for the project.
+  const sql = `SELECT DISTINCT app, meta FROM machines
+    WHERE app IN (${apps.map(() => "?").join()}) AND state = 'started' AND worker <> ? AND instr(meta, ?) > 0`;
+  const { rows } = await client.query([sql, [...apps, worker, PROJECT_KEY]]);
+  return rows.map(([app, meta]) => ({ app, meta }));
 }

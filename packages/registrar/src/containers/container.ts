@@ -9,6 +9,7 @@ type Ports = Readonly<Record<string, readonly { readonly HostIp: string; readonl
 /** The fields that the registrar uses from the response to `GET /containers/ID/json`. */
 export interface Container {
   readonly Id: string;
+  readonly Name?: string;
   /** How often the restart policy has restarted the container since a user started it. */
   readonly RestartCount?: number;
   readonly State: {

@@ -25,7 +25,12 @@ test("only a changed container is inspected, and it keeps its check if that fail
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
-  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings, state);
+  const docker = new Docker(
+    `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    settings,
+    state,
+    async () => [],
+  );
 
   const first = await docker.list();
   expect(first.services).toMatchObject([{ id: "web", state: "started", checks: [{ kind: "tcp" }] }, { id: "old" }]);
@@ -50,7 +55,12 @@ test("Podman's container that starts and begins to stop between two polls is not
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
-  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings, state);
+  const docker = new Docker(
+    `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    settings,
+    state,
+    async () => [],
+  );
   await docker.list();
   listed = [];
   const noticed = new AbortController();
@@ -66,7 +76,12 @@ test("a poll of Podman that returns no list triggers a listing, which reports th
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
-  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings, state);
+  const docker = new Docker(
+    `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    settings,
+    state,
+    async () => [],
+  );
   await docker.list();
   body = "{}";
   const noticed = new AbortController();

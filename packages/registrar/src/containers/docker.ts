@@ -17,6 +17,7 @@ import { mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { DiscoveredService, Listing, Source } from "../listing.js";
 import type { StateLocation } from "../state-file.js";
+import { type ReadOtherRows, sharedNameWarnings } from "./compose-names.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
 import { CrashWatch } from "./crash-watch.js";
 import { DockerApi } from "./docker-api.js";
@@ -63,12 +64,14 @@ export class Docker implements Source {
   readonly #api: DockerApi;
   readonly #settings: ContainerSettings;
   readonly #crashes: CrashWatch;
+  readonly #readOtherRows: ReadOtherRows;
   readonly #cache = new Map<string, CachedContainer>();
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #runningIds = "";
 
   /** `place` is the path of a socket, or a `tcp://` URL. */
-  constructor(place: string, settings: ContainerSettings, state: StateLocation) {
+  constructor(place: string, settings: ContainerSettings, state: StateLocation, readOtherRows: ReadOtherRows) {
+    this.#readOtherRows = readOtherRows;
     this.#crashes = new CrashWatch(state);
     this.#api = new DockerApi(place);
     this.#settings = settings;
@@ -92,6 +95,7 @@ export class Docker implements Source {
       services,
       problems: [
         ...problems,
+        ...(await sharedNameWarnings(services, this.#readOtherRows)),
         ...this.#crashes.takeProblems(),
         ...failed.map(({ id, failure }) => `container ${id} cannot be inspected: ${failure}`),
       ],

@@ -37,13 +37,15 @@ export function unknownLabels(container: Container): string[] {
 }
 
 export function isOn(value: string | undefined): boolean {
-  return !["", "false"].includes(value ?? "");
+  return !/^(false|no|off|0)?$/i.test(value ?? "");
 }
 
 /** Returns the ports for which `SERVICE_<port>_<key>` is set. `key` is a regular expression. */
 export function portsWith(labels: Labels, key: string): number[] {
   const pattern = new RegExp(`^SERVICE_(\\d+)_${key}$`);
-  const ports = Object.entries(labels).flatMap(([name, value]) => (isOn(value) && pattern.exec(name)?.[1]) || []);
+  // A name is no switch, so a service may be called `no`.
+  const isSet = key === "NAME" ? (value = ""): boolean => !["", "false"].includes(value) : isOn;
+  const ports = Object.entries(labels).flatMap(([name, value]) => (isSet(value) && pattern.exec(name)?.[1]) || []);
   return [...new Set(ports.map(Number))].sort((a, b) => a - b);
 }
 

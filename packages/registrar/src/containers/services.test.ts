@@ -1,12 +1,14 @@
 /** Containers get the right name and address, or a message. */
 import { formatAddress } from "@patina/endpoints";
 import { expect, test } from "vitest";
+import { sharedNameWarnings } from "./compose-names.js";
 import type { Container, ContainerSettings } from "./container.js";
 import { servicesOf } from "./services.js";
 import { signalMeansStopping } from "./stop-signal.js";
 
 const USUAL: ContainerSettings = { host: "w.example", isInternal: false, network: undefined, composeNames: undefined };
 const APP = { "patina.app": "web" };
+const DB = { "com.docker.compose.service": "db", "com.docker.compose.oneoff": "False" };
 
 /** Ports as in `docker run -p`, with a host. */
 function container(
@@ -34,13 +36,48 @@ function expectFound(
   expect([found, problems]).toEqual([rows, said.map((text) => expect.stringContaining(text))]);
 }
 
-test("Compose projects that share a name are reported until a setting decides", () => {
-  const both = ["shop", "blog"].map((project, at) =>
-    container({ "com.docker.compose.project": project, "com.docker.compose.service": "db" }, [`:${at + 1}:5432`]),
-  );
-  expectFound(both, ["db w:1", "db w:2"], ["projects blog, shop share the app db"]);
-  expectFound(both, ["db w:1", "db w:2"], [], { composeNames: "service" });
-  expectFound(both, ["shop-db w:1", "blog-db w:2"], [], { composeNames: "project" });
+test("Compose projects that share a name in the region are reported until a setting decides", async () => {
+  const shop = container({ ...DB, "com.docker.compose.project": "shop" }, [":1:5432"]);
+  const blog = container({ ...DB, "com.docker.compose.project": "blog" }, [":2:5432"]);
+  const warnings = async (here: Container[], there: Container[], settings = USUAL): Promise<string> => {
+    const rows = servicesOf(there, USUAL).services.map(({ app, meta }) => ({ app, meta: JSON.stringify(meta) }));
+    return String(await sharedNameWarnings(servicesOf(here, settings).services, async () => rows));
+  };
+  expect(await warnings([shop, blog], [])).toContain("projects blog, shop share the app db");
+  expect(await warnings([shop], [blog])).toContain("projects blog, shop share the app db");
+  expect(await warnings([shop], [shop])).toBe("");
+  expect(await warnings([shop], [container({ ...blog.Config.Labels, "patina.app": "db" })])).toBe("");
+  expect(await warnings([shop, blog], [blog], { ...USUAL, composeNames: "service" })).toBe("");
+  expectFound([shop, blog], ["db w:1", "db w:2"]);
+  expectFound([shop, blog], ["shop-db w:1", "blog-db w:2"], [], { composeNames: "project" });
+});
+
+test("a Compose service without an address is reported only if it has a label", () => {
+  expectFound([container(DB), container(DB, ["127.0.0.1:1:5432"])], ["db -", "db -"]);
+  expectFound(container({ ...DB, "patina.check": "tcp" }), ["db -"], ["has no address"]);
+});
+
+test("a name from an image that Compose has built is reported", () => {
+  expectFound(container({ "com.docker.compose.service": "db" }, [":1:80"]), ["db w:1"], ["not started by Compose"]);
+});
+
+test("a container in another's network gets its own ports from there", () => {
+  const vpn = container({}, [":1:80", ":2:90"], { Id: "abc", Name: "/vpn" });
+  for (const NetworkMode of ["container:abc", "container:vpn"]) {
+    const HostConfig = { NetworkMode };
+    expectFound([vpn, container({ ...APP, "patina.port": "90" }, [], { HostConfig })], ["web w:2"]);
+    expectFound([vpn, container(APP, [], { HostConfig })], ["web w:1"], ["has the ports 80, 90"]);
+    expectFound([vpn, container(DB, [], { HostConfig })], ["db -"]);
+    const Config = { Labels: DB, ExposedPorts: { "90/tcp": {} } };
+    expectFound([vpn, container({}, [], { HostConfig, Config })], ["db w:2"]);
+  }
+});
+
+test("patina.ignore understands the usual words, and reports others", () => {
+  const ignoring = (value: string): Container => container({ ...APP, "patina.ignore": value }, [":1:80"]);
+  for (const value of ["False", "0", "no", "off"]) expectFound(ignoring(value), ["web w:1"]);
+  expectFound(ignoring("True"), []);
+  expectFound(ignoring("never"), [], ["write true or false"]);
 });
 
 test("a port on loopback is no address, unless the worker's is on loopback too", () => {

@@ -8,8 +8,8 @@ import { type Check, readService } from "@patina/consul-protocol";
 import type { DiscoveredService, Listing } from "../listing.js";
 import { type ContainerSettings, type JudgedContainer, shortId } from "./container.js";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
-import { isDirect, reachableAddressOf } from "./addresses.js";
-import { sharedNameWarnings } from "./compose-names.js";
+import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.js";
+import { isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.js";
 import { type ContainerContext, type NamedService, nameServices } from "./service-names.js";
 
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
@@ -21,20 +21,18 @@ const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i
 export function servicesOf(containers: readonly JudgedContainer[], settings: ContainerSettings): Listing {
   const services: DiscoveredService[] = [];
   const problems: string[] = [];
-  const wanted = containers.filter((it) => !isIgnored(labelsOf(it)));
-  for (const container of wanted) {
+  for (const container of containers.map((it) => withSharedNetwork(it, containers))) {
     const say = (problem: string): void => {
       if (container.State.Status === "running") problems.push(`container ${shortId(container)} ${problem}`);
     };
     const context = { container, labels: labelsOf(container), settings, say };
+    if (isIgnored(context)) continue;
     try {
       services.push(...nameServices(context).map((named, at) => buildService(named, context, { isFirst: at === 0 })));
     } catch (thrown) {
       say(`is left out: ${messageOf(thrown)}`);
     }
   }
-  // Unless the user has chosen how to name them, the services `db` of two Compose projects become one app.
-  if (settings.composeNames === undefined) problems.push(...sharedNameWarnings(wanted));
   return { services, problems };
 }
 
@@ -42,7 +40,10 @@ export function servicesOf(containers: readonly JudgedContainer[], settings: Con
  * Skips ignored containers, and the one-off containers of `compose run`, which have a service's labels but do not serve
  * it.
  */
-function isIgnored(labels: Labels): boolean {
+function isIgnored({ labels, say }: ContainerContext): boolean {
+  const value = labels["patina.ignore"] ?? "";
+  if (isOn(value) && !/^(true|yes|on|1)$/i.test(value))
+    say(`is left out by patina.ignore=${value}: write true or false`);
   return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
 }
 
@@ -55,14 +56,14 @@ function buildService(
   const { container, labels, settings } = context;
   const say = (problem: string): void => context.say(`of ${name} ${problem}`);
   // `place` is the address and port to register, or undefined if no other host can connect.
-  const { place, problem } = reachableAddressOf(container, port, settings);
-  if (problem !== undefined) say(problem);
-  if (place?.port === 0) say("has no port: name it with patina.port");
+  const found = reachableAddressOf(container, port, settings);
+  const { place } = found;
+  reportAddress(found, labels, say);
 
   const tags = tagsFromLabels(labels, port);
   // Only a container's first service gets its labels for Traefik, which refuses a router that two services define.
   if (isFirst) tags.push(...traefikTags(context));
-  const meta = metaFromLabels(labels);
+  const meta = { ...metaFromLabels(labels), ...(isMain ? projectMeta(labels, settings) : {}) };
   const check = place && isMain ? parseCheckLabel(labels["patina.check"]) : undefined;
   const weight = labels["patina.weight"];
   const { service, unfollowed: ignored } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");
@@ -99,6 +100,16 @@ function buildService(
 function hasLostAddress({ container: { crash, State, HostConfig }, settings }: ContainerContext): boolean {
   const isChosenAtStart = settings.isInternal || HostConfig?.PublishAllPorts === true;
   return crash !== undefined && State.Status !== "running" && isChosenAtStart;
+}
+
+function reportAddress({ place, problem }: AddressResult, labels: Labels, say: ContainerContext["say"]): void {
+  const isUnasked = isUnlabelled(labels);
+  // Most Compose projects have internal services, such as a database, that no other host is meant to reach.
+  const isInternal = isUnasked && !place?.port;
+  if (problem !== undefined && !isInternal) say(problem);
+  if (place?.port === 0 && !isInternal) say("has no port: name it with patina.port");
+  if (isUnasked && place !== undefined && !isStartedByCompose(labels))
+    say("was not started by Compose, but is named by its image's Compose labels: set patina.app or patina.ignore");
 }
 
 function tagsFromLabels(labels: Labels, port: number | undefined): string[] {

@@ -44,7 +44,7 @@ export { startConsul } from "./tools/consul.js";
 export { startEnvoy } from "./tools/envoy.js";
 export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
 export { manualBlocks, manualText } from "./tools/manual.js";
-export { needsPodman, startPodman } from "./tools/podman.js";
+export { type Engine, needsDocker, needsPodman, startDocker, startPodman } from "./tools/containers.js";
 export { guideBlock, programsOf, PROXIES, proxyConfig, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";
 export { serveBoth } from "./tools/serve-both.js";

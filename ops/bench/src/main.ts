@@ -21,6 +21,7 @@ import { liveSuite } from "./suites/live/suite.js";
 import { deploySuite } from "./suites/resolve/deploy.js";
 import { viewMemorySuite } from "./suites/resolve/memory.js";
 import { resolveSuite } from "./suites/resolve/suite.js";
+import { registrarSuite } from "./suites/registrar.js";
 import { restoreSuite } from "./suites/restore.js";
 import { scaleParts, scaleSuite } from "./suites/scale/suite.js";
 import { acrossTiers } from "./suites/across-tiers.js";
@@ -53,6 +54,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["tools", toolsSuite],
   ["drain", drainSuite],
   ["hurt-apps", hurtAppsSuite],
+  ["registrar", registrarSuite],
   ["xds", xdsSuite],
   ["growth", growthSuite],
   ["merge", mergeSuite],
@@ -78,6 +80,7 @@ const ONLY_WHEN_NAMED = [
   "tools",
   "drain",
   "hurt-apps",
+  "registrar",
   "xds",
   "growth",
   "disruptions",

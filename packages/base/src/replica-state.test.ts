@@ -107,6 +107,7 @@ test("during a restore, both generations stay ready, but only the old one publis
   const actions = ["be-ready", "publish", "report-empty", "accept-rows", "expire-leases", "back-up"] as const;
   expect(actions.filter((action) => waiting.may(action))).toEqual(["be-ready", "publish", "report-empty"]);
   expect(actions.filter((action) => settling.may(action))).toEqual(["be-ready", "accept-rows", "expire-leases"]);
+  expect([waiting.may("list-apps"), settling.may("list-apps")]).toEqual([true, false]);
 });
 
 test("the questions of a lookup never go through the members, even during a fault", () => {

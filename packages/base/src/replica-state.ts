@@ -69,7 +69,7 @@ export const FORBIDDEN_WHILE = {
   /** Serve queries, streams and links as an agent that has caught up. Known endpoints are served in every state. */
   serve: ["behind"],
   /** List all apps. If the replica cannot catch up, its old list is better than none. */
-  "list-apps": ["catching-up"],
+  "list-apps": ["catching-up", "settling"],
   /** Tell a view that the replica lacks an app. The view also learns of any staleness, and draws the conclusion. */
   "report-empty": ["behind", "settling"],
   /** Tell a client that the region lacks an app, in a response that has no age. */

@@ -65,12 +65,29 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     await untilListed(fleet);
   });
 
+  test("Prometheus gets an error instead of a list that lacks running services", async () => {
+    const rollingBack = rollBack().then(() => false);
+    const countAt = async ({ client }: Host): Promise<number[]> =>
+      client.request<unknown[]>(API.listPrometheusTargets.path).then(
+        ({ length }) => [length],
+        () => [],
+      );
+    const counts = async (): Promise<number[]> => (await Promise.all(fleet.hosts().map(countAt))).flat();
+    const seen = new Set<number>();
+    do {
+      for (const count of await counts()) seen.add(count);
+    } while (await Promise.race([rollingBack, delay(SAMPLE_MS, true)]));
+    expect([...seen]).toEqual([APPS.length]);
+    await expect.poll(counts, { timeout: 30_000 }).toEqual(fleet.hosts().map(() => APPS.length));
+  });
+
   test("a waiting agent refuses rows, keeps a revocation, and goes on without a dead agent", async () => {
     const hosts = fleet.hosts("iad");
     const nodes = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.getDigest)).node));
     const inTurn = (turn: number): Host =>
       must(hosts[nodes.findIndex((node) => placeOf(node, nodes).ahead.length === turn)], "an agent in that turn");
     const [second, last] = [inTurn(1), inTurn(2)];
+    const { generation } = (await last.client.call(API.getDigest)).cluster;
     const rollingBack = rollBack();
     await until("the last agent waits", async () => (await last.client.call(API.getReadiness)).restore === "waiting");
     await second.kill();
@@ -82,7 +99,7 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     const untilSwitched = async (): Promise<void> => {
       await expect
         .poll(async () => (await last.client.call(API.getDigest)).cluster.generation, { timeout: 120_000 })
-        .toBe(3);
+        .toBe(generation + 1);
     };
     const { results } = await lookupsDuring([last], untilSwitched());
     expect(results.filter((it) => it !== "unknown")).toEqual(["down", "found passing"]);

@@ -275,6 +275,13 @@ export const PLANTED = [
     to: "",
     test: "ops/sim/src/explore/turns/turns.test.ts",
   },
+  {
+    name: "a settling worker's old lists hide a deploy",
+    file: "packages/view/src/worker/borrowed-region.ts",
+    from: "own.prefersOldLists?.() === true ||",
+    to: "true ||",
+    test: "packages/view/src/stale-standalone.test.ts",
+  },
   ...PLANTED_IN_CLUSTERS,
   ...PLANTED_IN_OLD_COPIES,
   ...PLANTED_MEMBERSHIP,

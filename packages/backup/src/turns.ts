@@ -22,6 +22,8 @@ export const TURN_LIMITS = {
   leasesMs: 10_000,
   /** The time that a writer gets to repair its rows after it has reconnected. */
   rewriteMs: 3000,
+  /** How long the old lists may hide accepted writes. A deploy keeps its old machines for only ten seconds. */
+  hiddenWritesMs: 4000,
   /** No agent settles for longer. It covers the download and the turns of a whole line. */
   settleMs: 180_000,
 } as const;

@@ -60,6 +60,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "accept-writes": () => true,
   "accept-rows": () => true,
   "expire-leases": () => true,
+  "replace-old-lists": () => true,
   "list-apps": (it) => it.synced || it.full,
   "report-empty": (it) => it.synced,
   "call-absent": (it) => it.synced && !it.stale,

@@ -36,6 +36,8 @@ export interface ReplicaSignals {
   readonly isSettling: () => boolean;
   /** It is a settling worker, and other workers have yet to finish their turns. */
   readonly isAwaitingPeers: () => boolean;
+  /** It is settling, and writers have not yet had a few seconds to repair their rows. */
+  readonly isUnrepaired: () => boolean;
 }
 
 /** Several conditions can hold at once. In a healthy cluster, none does. */
@@ -59,6 +61,7 @@ export const CONDITIONS = {
   "awaiting-turn": (it) => it.isAwaitingTurn(),
   settling: (it) => it.isSettling(),
   "awaiting-peers": (it) => it.isAwaitingPeers(),
+  unrepaired: (it) => it.isUnrepaired(),
 } as const satisfies Record<string, (signals: ReplicaSignals) => boolean>;
 
 type Condition = keyof typeof CONDITIONS;
@@ -99,6 +102,8 @@ export const FORBIDDEN_WHILE = {
   "accept-rows": ["awaiting-turn", "awaiting-peers"],
   /** Let leases expire. A registrar stops renewing while its writes are refused. */
   "expire-leases": ["awaiting-turn", "awaiting-peers"],
+  /** Replace the lists that workers and routers have kept from the old generation. */
+  "replace-old-lists": ["unrepaired"],
 } as const satisfies Record<string, readonly Condition[]>;
 
 type Action = keyof typeof FORBIDDEN_WHILE;
@@ -147,6 +152,7 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
   readonly turns?: {
     readonly isAwaitingTurn: boolean;
     readonly isAwaitingPeers: boolean;
+    readonly isUnrepaired: boolean;
     readonly hasSwitched: boolean;
     readonly settlingSinceMs: number | undefined;
     /** Replaces the agent's own measurement, which takes the peers that have switched for lost. */
@@ -174,6 +180,7 @@ export function signalsOf({ nodeId, agent, database, isInMinority, turns }: Sign
     hasLowestId: () => coordinatorOf(nodeId, agent.members()) === nodeId,
     isAwaitingTurn: () => turns?.isAwaitingTurn === true,
     isAwaitingPeers: () => turns?.isAwaitingPeers === true,
+    isUnrepaired: () => turns?.isUnrepaired === true,
     isSettling: () => turns?.settlingSinceMs !== undefined,
   };
 }
@@ -196,4 +203,5 @@ export const CURRENT_REPLICA: ReplicaSignals = {
   isAwaitingTurn: () => false,
   isSettling: () => false,
   isAwaitingPeers: () => false,
+  isUnrepaired: () => false,
 };

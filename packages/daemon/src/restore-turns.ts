@@ -82,6 +82,8 @@ export class RestoreTurns {
   #turn: { pending: PendingSwitch; isDownloading: boolean; readonly freshness: Agent["freshness"] } | undefined;
   /** The peers that count as alive, whatever gossip says. */
   #expected = new Map<string, Member>();
+  /** When this settling agent stopped waiting for the turns of others. */
+  #resumedMs: number | undefined;
   #promptedMs = -Infinity;
   #isClosed = false;
 
@@ -118,6 +120,11 @@ export class RestoreTurns {
 
   get isAwaitingTurn(): boolean {
     return this.#turn !== undefined;
+  }
+
+  get isUnrepaired(): boolean {
+    if (this.settlingSinceMs === undefined) return false;
+    return this.#resumedMs === undefined || monotonicMs() - this.#resumedMs < TURN_LIMITS.hiddenWritesMs;
   }
 
   get stage(): "downloading" | "waiting" | "settling" | undefined {
@@ -201,7 +208,7 @@ export class RestoreTurns {
         for (const node of this.#caughtUpPeers()) joined.add(node);
         const outstanding = [...seen.values()].some(isInLine) ? "turns" : this.#outstanding(note, joined);
         const { elapsedMs, unchangedMs } = stopwatch.read(`${outstanding} ${this.isServing}`);
-        if (outstanding !== "turns" && outstanding !== "agents") this.isAwaitingPeers = false;
+        if (outstanding !== "turns" && outstanding !== "agents") this.#resumeWrites();
         const step = settlingStep(outstanding, elapsedMs, unchangedMs);
         if (step === "skip-missing") for (const node of note.running) joined.add(node);
         if (step !== "finish") continue;
@@ -212,6 +219,11 @@ export class RestoreTurns {
       this.#warning("cannot tell whether the restored data has settled")(thrown);
     }
     this.#finishSettling();
+  }
+
+  #resumeWrites(): void {
+    this.isAwaitingPeers = false;
+    if (this.isServing) this.#resumedMs ??= monotonicMs();
   }
 
   #caughtUpPeers(): string[] {

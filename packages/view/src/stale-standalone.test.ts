@@ -59,6 +59,26 @@ test("it confirms a drain only while its lists come from a current peer that has
   expect(borrowed.hasDrainOf("drained")).toBe(false);
 });
 
+test("once writers have had time to repair, a settling worker keeps only the lists that its replica lacks", async () => {
+  let isUnrepaired = true;
+  const settling = fleet.addWorker("iad", {}, undefined, {
+    replyOf: (app) => (app === "web" ? { app, part: OLD } : { app, failure: "it is settling" }),
+    isStandalone: () => true,
+    isSettling: () => true,
+    prefersOldLists: () => isUnrepaired,
+  });
+  const lists = () => ["web", "api"].map((app) => idsOf(settling.subscribeAndRead(app, "endpoints"))?.join());
+  fleet.place("iad", "api", "unseen");
+  lists();
+  await fleet.clock.run(BORROWED_MS);
+  fleet.set("down", "iad-1", "iad-2");
+  await fleet.clock.run(BORROWED_MS);
+  expect(lists()).toEqual(["new", "unseen"]);
+  isUnrepaired = false;
+  await fleet.clock.run(1000);
+  expect(lists()).toEqual(["old", "unseen"]);
+});
+
 test("it moves to the fleet's first router", async () => {
   await fleet.clock.run(BORROWED_MS);
   fleet.addRouter();

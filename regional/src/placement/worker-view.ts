@@ -161,6 +161,7 @@ function ownRegion(
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
     isSettling: () => daemon.replica.is("settling"),
+    prefersOldLists: () => !daemon.replica.may("replace-old-lists"),
 
     // A worker is "cut off" while it reaches less than half of its region. The next three facts describe such a worker.
     hasRollCall: () => workers.hasRollCall, // The routers tell the worker which hosts are running.

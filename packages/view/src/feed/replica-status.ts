@@ -13,6 +13,6 @@ export function replicaStatus(
     // Subscribers would take 0 for a current replica.
     ...(staleSinceMs !== undefined && { stale_ms: Math.max(1, Math.ceil(nowMs - staleSinceMs)) }),
     ...(replica.is("uneven") && { uneven: true }),
-    ...(replica.is("settling") && { settling: true }),
+    ...(!replica.may("replace-old-lists") && { settling: true }),
   };
 }

@@ -124,7 +124,7 @@ interface WorkerStatus {
   readonly stale_ms?: number;
   /** Some agent of the region lags. If that agent publishes the region's apps, the routers' index may be outdated. */
   readonly uneven?: true;
-  /** The region was just restored, and some of its agents or registrars have yet to follow. */
+  /** The region was just restored, so subscribers should keep their lists of the old generation for now. */
   readonly settling?: true;
 }
 

@@ -252,7 +252,8 @@ export class BorrowedRegion {
 
   #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
     const { viewConfig, own } = this.#options;
-    if (this.#isSettling) return true; // The last lender is restarting, and its services have yet to be written again.
+    // The last lender has restarted, and its services may have yet to be written again.
+    if (this.#isSettling) return own.prefersOldLists?.() === true || own.replyOf(app).part === undefined;
     // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
     // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;

@@ -27,6 +27,8 @@ export interface OwnRegion {
   isFrozen?(): boolean;
   /** True after a restore, while the replica may lack services that agents of the old generation still list. */
   isSettling?(): boolean;
+  /** True at first while settling, when the old generation's lists are better even for apps that the replica has. */
+  prefersOldLists?(): boolean;
   /** Since when this agent has been cut off, meaning that it can reach less than half of its region. */
   cutOffSinceMs?(): number | undefined;
   /** This agent is cut off, but the routers tell it which other agents of its region are running. */

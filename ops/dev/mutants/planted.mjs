@@ -282,6 +282,13 @@ export const PLANTED = [
     to: "true ||",
     test: "packages/view/src/stale-standalone.test.ts",
   },
+  {
+    name: "an agent exits for a restore while the store is down",
+    file: "packages/backup/src/restoring/generation-watch.ts",
+    from: "if (!pending.inTurns ||",
+    to: "if (true ||",
+    test: "packages/backup/src/restoring/generation-watch.test.ts",
+  },
   ...PLANTED_IN_CLUSTERS,
   ...PLANTED_IN_OLD_COPIES,
   ...PLANTED_MEMBERSHIP,

@@ -16,6 +16,8 @@ export const TURN_LIMITS = {
   downloadMs: 60_000,
   /** How long one agent may take to restart before the others go on without it. */
   turnMs: 30_000,
+  /** How long an agent whose turn has come keeps serving while the store fails. */
+  storeMs: 120_000,
   /** The pause between two turns, in which clients and links reconnect to the agent that has returned. */
   reconnectMs: 1500,
   /** How long the holders of leases are awaited once all agents are back. Their leases expire by then. */

@@ -320,7 +320,7 @@ export class RestoreTurns {
 
 export function awaitingTurnError(): AppError {
   return new AppError("not-ready", "the cluster is being restored, and its agents are restarting in turns", {
-    hint: "Try again in a few seconds. Writes resume within three minutes.",
+    hint: "Try again in a few seconds. Writes normally resume within three minutes.",
   });
 }
 

@@ -6,6 +6,7 @@
  * The watch polls periodically. A cheap poll just requests the next generation's record. A full check (`check`) lists
  * the store, and can also be run on request.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import {
   foreignStoreError,
@@ -18,8 +19,11 @@ import {
   type OwnershipVerdict,
 } from "@patina/checkpoint";
 import type { Answer, Api } from "@patina/contract";
+import { monotonicMs } from "@patina/system";
+import { TURN_LIMITS } from "../turns.js";
 import { FirstStoreRead } from "./first-store-read.js";
-import { writeGenerationOverMarker } from "./generation-over-marker.js";
+import { takeGenerationOverMarker, writeGenerationOverMarker } from "./generation-over-marker.js";
+import { withStoreTimeout } from "./prepare-data-dir.js";
 
 /** A restore that this agent has yet to apply. */
 export interface PendingSwitch {
@@ -60,6 +64,8 @@ const TICK_MS = 30_000;
 const LISTING_EVERY = 40;
 /** The most polls per tick in the whole cluster, which is about one a second. In larger clusters, agents skip ticks. */
 const CHECKS_PER_TICK_MAX = 30;
+const PROBE_TIMEOUT_MS = 10_000;
+const PROBE_PAUSE_MS = 1000;
 
 /** Stands in for a generation's record (`opened`) that is missing or damaged. */
 const MISSING_RECORD = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
@@ -103,7 +109,7 @@ export class GenerationWatch {
   }
 
   async #switchTo({ generation, opened }: CurrentGeneration): Promise<void> {
-    const { objects, cluster, nodeDir, awaitTurn, onSuperseded, onFailed } = this.#options;
+    const { objects, cluster, nodeDir, onSuperseded, onFailed } = this.#options;
     this.#switchingTo = generation;
     const { by, reason } = opened ?? MISSING_RECORD;
     // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
@@ -117,7 +123,7 @@ export class GenerationWatch {
       if (manifestId === null) return;
       await downloadAhead({ objects, chain: await readChain(objects, cluster.name, manifestId), dataDir: nodeDir });
     };
-    await awaitTurn?.({ generation, running, inTurns, keepLeased, download }).catch(onFailed);
+    await this.#awaitTurnAndStore({ generation, running, inTurns, keepLeased, download }).catch(onFailed);
     if (this.#isClosed) return;
     onSuperseded(
       new AppError(
@@ -128,6 +134,35 @@ export class GenerationWatch {
         },
       ),
     );
+  }
+
+  /** The next start needs the store. If agents exited during its outage, one after another would stay down. */
+  async #awaitTurnAndStore(pending: PendingSwitch): Promise<void> {
+    const { awaitTurn, nodeDir } = this.#options;
+    await awaitTurn?.(pending);
+    if (!pending.inTurns || (await this.#isStoreUp(pending))) return;
+    const deadlineMs = monotonicMs() + TURN_LIMITS.storeMs;
+    while (!this.#isClosed && monotonicMs() < deadlineMs) {
+      await delay(PROBE_PAUSE_MS);
+      if (!(await this.#isStoreUp(pending))) continue;
+      // The waits of several agents may have run out meanwhile, so they line up again.
+      const isLatest = pending.generation === this.#switchingTo;
+      return isLatest ? awaitTurn?.({ ...pending, download: async () => undefined }) : undefined;
+    }
+    // Without the marker, the next start soon serves the old data and accepts writes, until the store is back.
+    if (!this.#isClosed) takeGenerationOverMarker(nodeDir);
+  }
+
+  async #isStoreUp({ generation }: PendingSwitch): Promise<boolean> {
+    const { objects, cluster, onFailed } = this.#options;
+    if (this.#isClosed) return false;
+    try {
+      await withStoreTimeout(objects.get(generationKey(cluster.name, generation)), PROBE_TIMEOUT_MS, objects);
+      return true;
+    } catch (thrown) {
+      onFailed(thrown);
+      return false;
+    }
   }
 
   /**

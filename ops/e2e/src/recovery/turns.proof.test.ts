@@ -39,6 +39,12 @@ async function untilListed(fleet: Fleet): Promise<void> {
   });
 }
 
+async function workerInTurn(fleet: Fleet, turn: number): Promise<Host> {
+  const hosts = fleet.hosts("iad");
+  const nodes = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.getDigest)).node));
+  return must(hosts[nodes.findIndex((node) => placeOf(node, nodes).ahead.length === turn)], "an agent in that turn");
+}
+
 describe.each([0, 1])("three workers with %i routers", (routers) => {
   let fleet: Fleet;
   let checkpoint: string;
@@ -81,12 +87,22 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     await expect.poll(counts, { timeout: 30_000 }).toEqual(fleet.hosts().map(() => APPS.length));
   });
 
+  test("a drain is confirmed only after the turns", async () => {
+    const first = await workerInTurn(fleet, 0);
+    const rollingBack = rollBack("--keep-leased");
+    await expect
+      .poll(async () => (await first.client.call(API.getReadiness)).restore, { timeout: 120_000 })
+      .toBe("settling");
+    const drain = async () => first.client.call(API.drainHost, { query: { wait_ms: 1000 } });
+    expect((await drain()).listing).toEqual([first.api]);
+    await rollingBack;
+    await expect.poll(drain, { timeout: 30_000 }).toMatchObject({ listing: [], unasked: [] });
+    await first.client.call(API.resumeHost);
+    await untilListed(fleet);
+  });
+
   test("a waiting agent refuses rows, keeps a revocation, and goes on without a dead agent", async () => {
-    const hosts = fleet.hosts("iad");
-    const nodes = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.getDigest)).node));
-    const inTurn = (turn: number): Host =>
-      must(hosts[nodes.findIndex((node) => placeOf(node, nodes).ahead.length === turn)], "an agent in that turn");
-    const [second, last] = [inTurn(1), inTurn(2)];
+    const [second, last] = [await workerInTurn(fleet, 1), await workerInTurn(fleet, 2)];
     const { generation } = (await last.client.call(API.getDigest)).cluster;
     const rollingBack = rollBack();
     await until("the last agent waits", async () => (await last.client.call(API.getReadiness)).restore === "waiting");

@@ -17,13 +17,14 @@ import { count, duration } from "./words.js";
 const WAITING_MS_MAX = 60_000;
 /** How old the newest checkpoint may be. This matches the alert PatinaCheckpointOld. */
 const CHECKPOINT_OLD_MS = 600_000;
+const EXPECTED_DURING_TURNS: readonly string[] = ["silent-agent", "unheard-member", "divided-cluster"];
 
 /** The text of each finding that applies. A finding whose fact is absent has no text, and is not reported. */
 type TextsByFinding = Partial<Record<FindingName, string | undefined>>;
 
 export function findingsOfCluster(facts: ClusterFacts): Finding[] {
   const { cluster, agents } = facts;
-  return [
+  const findings = [
     ...contactFindings(facts),
     ...agents.flatMap((agent) => [...agentStateFindings(cluster, agent), ...refusalFindings(facts, agent)]),
     ...membershipFindings(facts),
@@ -31,6 +32,15 @@ export function findingsOfCluster(facts: ClusterFacts): Finding[] {
     ...observerFindings(facts),
     ...agents.flatMap((agent) => selfReportedFindings(cluster, agent)),
   ];
+  return facts.isSwitching === true ? explainedByTurns(cluster, findings) : findings;
+}
+
+/** During a restore's turns, agents restart and the generations cannot gossip. That is no reason to remove a host. */
+function explainedByTurns(cluster: string, findings: Finding[]): Finding[] {
+  const rest = findings.filter(({ name }) => !EXPECTED_DURING_TURNS.includes(name));
+  if (rest.length === findings.length || rest.some(({ name }) => name === "pending-restore")) return rest;
+  const text = `${cluster} is being restored, and some of its agents are not back yet. Writes may be refused until they are`;
+  return [...findingsFromTexts(cluster, { "pending-restore": text }), ...rest];
 }
 
 function membershipFindings({ cluster, revoked = [], unheard = [], cut: partition }: ClusterFacts): Finding[] {

@@ -140,6 +140,8 @@ export interface ClusterFacts {
   readonly waiting?: string | undefined;
   /** A restore that a running agent sees in the store, but from which the agents have not restarted yet. */
   readonly pendingRestore?: Restore | undefined;
+  /** An agent is awaiting its turn in a restore, or is settling. */
+  readonly isSwitching?: boolean;
   /** A restore in the store that no agent has begun, and that each will carry out when it starts. */
   readonly unstartedRestore?: Restore | undefined;
   /** Why the observer cannot read the store. */

@@ -50,6 +50,13 @@ test("agents that wait for the store are the cause of their region's silence", (
   expect([cause?.name, cause?.effects[0]?.name, others]).toEqual(["waiting-agents", "lost-region", []]);
 });
 
+test("during a restore's turns, the restore is reported, and no removal is suggested", () => {
+  const unheard = [{ name: "waiting", removal: "patina workers remove waiting" }];
+  const findings = judgeFleet({ clusters: [asked("iad", [WELL, silent("a")], { isSwitching: true, unheard })] });
+  expect(flattenFindings(findings)).toMatchObject([{ name: "pending-restore", severity: "problem" }]);
+  expect(textsOf(asked("iad", [WELL], { isSwitching: true }))).toEqual([]);
+});
+
 test("the hurt apps come first, and say `at least` while a region is uncounted", () => {
   const down = tallyOf("iad", { "worker-down": ["g", "f", "e", "d", "c", "b"], drained: ["a"] });
   const judged = (uncounted: string[]) =>

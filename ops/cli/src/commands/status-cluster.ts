@@ -104,6 +104,7 @@ export async function gatherClusterStatus(
     ...memberFacts,
     ...storeFacts, // Why agents that are down cannot start, or why the store is unreadable.
     pendingRestore,
+    isSwitching: probed.some(({ readiness }) => readiness?.restore !== undefined),
     ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings), // Set if the user's certificate is expiring.
   };
   return { figures, facts, up };

@@ -107,7 +107,17 @@ export const planSchema = z.object({
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
   /** How the running agents, given by node id, restart. `older` names those whose release cannot take turns. */
-  switching: z.object({ nodes: z.array(z.string()), inTurns: z.boolean(), older: z.string().optional() }).optional(),
+  switching: z
+    .object({
+      nodes: z.array(z.string()),
+      inTurns: z.boolean(),
+      older: z.string().optional(),
+      /** Names the agents that cannot write to their disks. */
+      unwritable: z.string().optional(),
+      /** Names the agents that are still switching to an earlier restore. */
+      unsettled: z.string().optional(),
+    })
+    .optional(),
   /** Set if no agent responded, although the cluster took this checkpoint recently. Running agents are rolled back. */
   mayBeRunning: z.object({ checkpoint: z.string(), ageSeconds: z.number() }).optional(),
   /** How the running agents' schema files differ from the restored schema. Absent if they all match. */

@@ -2,7 +2,10 @@
 import { expect, test } from "vitest";
 import { switchingLines } from "./switching.js";
 
-function warningsFor(size: number, more: { inTurns?: boolean; older?: string } = {}): string {
+function warningsFor(
+  size: number,
+  more: { inTurns?: boolean; older?: string; unwritable?: string; unsettled?: string } = {},
+): string {
   const nodes = Array.from({ length: size }, (_, index) => `n${index}`);
   const lines = switchingLines({ switching: { nodes, inTurns: true, ...more } });
   return lines.filter((line) => line.startsWith("warning")).join("\n");
@@ -10,6 +13,11 @@ function warningsFor(size: number, more: { inTurns?: boolean; older?: string } =
 
 test("two to four agents need no warning", () => {
   expect([2, 3, 4].map((size) => warningsFor(size))).toEqual(["", "", ""]);
+});
+
+test("an agent with a full disk or an unfinished restore is named", () => {
+  expect(warningsFor(1, { unwritable: "iad-1" })).toContain("write to their disks: iad-1");
+  expect(warningsFor(3, { unsettled: "iad-2" })).toContain("previous restore: iad-2");
 });
 
 test("a lone agent, a large or mixed cluster, and --at-once each get one", () => {

@@ -13,7 +13,22 @@ export async function planSwitching(
   if (running.length === 0) return {};
   const older = (await mapLimited(running, async (agent) => ((await isOlderRelease(agent)) ? [agent] : []))).flat();
   const nodes = [...(await runningNodes(running))];
-  return { switching: { nodes, inTurns: !isAtOnce, ...(older.length > 0 && { older: namesOf(older) }) } };
+  const states = await mapLimited(running, async ({ api }) =>
+    new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.getReadiness).catch(() => undefined),
+  );
+  const unwritable = running.filter(
+    (_, at) => states[at]?.findings?.some(({ name }) => name === "unwritable-disk") === true,
+  );
+  const unsettled = running.filter((_, at) => states[at]?.restore !== undefined);
+  return {
+    switching: {
+      nodes,
+      inTurns: !isAtOnce,
+      ...(older.length > 0 && { older: namesOf(older) }),
+      ...(unwritable.length > 0 && { unwritable: namesOf(unwritable) }),
+      ...(unsettled.length > 0 && { unsettled: namesOf(unsettled) }),
+    },
+  };
 }
 
 async function isOlderRelease({ api }: RunningAgent): Promise<boolean> {
@@ -26,7 +41,16 @@ async function isOlderRelease({ api }: RunningAgent): Promise<boolean> {
 /** The plan's lines about lookups and writes during the switch. */
 export function switchingLines({ switching }: Pick<RestorePlan, "switching">): string[] {
   if (switching === undefined) return [];
-  const { nodes, inTurns, older } = switching;
+  const { unwritable, unsettled } = switching;
+  const lines = turnLines(switching);
+  if (unwritable !== undefined)
+    lines.push(`warning: these agents will stay down until they can write to their disks: ${unwritable}`);
+  if (unsettled !== undefined)
+    lines.push(`warning: lookups may fail, because these agents have not finished the previous restore: ${unsettled}`);
+  return lines;
+}
+
+function turnLines({ nodes, inTurns, older }: NonNullable<RestorePlan["switching"]>): string[] {
   if (nodes.length === 1) return ["warning: lookups and writes fail while the only running agent restarts"];
   if (!inTurns) return ["warning: all agents restart at once, so lookups and writes fail until they are back"];
   const lines = ["switch them in turns: until all are back, writes are refused, and lookups return the present data"];

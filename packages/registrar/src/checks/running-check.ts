@@ -14,6 +14,7 @@ import type { Address } from "@patina/endpoints";
 import type { DiscoveredService } from "../listing.js";
 import type { WorkerLocation } from "../worker-address.js";
 import { LongTimer } from "./long-timer.js";
+import { untilProbeMayStart } from "./probe-pace.js";
 import { probe } from "./probe.js";
 import { addResult, firstTally, type Result, type Tally } from "./tally.js";
 import { addressLookupFor } from "./check-addresses.js";
@@ -134,6 +135,9 @@ export class RunningCheck {
 
   /** Probes once, and schedules the next probe. */
   async #probe(quickTries: number, failuresToIgnore = 0): Promise<void> {
+    await untilProbeMayStart();
+    const { aborted: wasStoppedMeanwhile } = this.#stopped.signal;
+    if (wasStoppedMeanwhile) return;
     const serviceAddress = {
       ...this.address,
       host: this.address.host || this.#worker.host,

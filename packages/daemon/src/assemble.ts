@@ -95,9 +95,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     access,
     events: openEvents({ config, dataDir, driver, log }, restoreCheck.restored),
     listeners,
-    fleet: fleetPortOf(tier, agentStore),
-    addressColumn: tier.addressColumn,
-    derivedTables: tier.derivedTables ?? [],
+    ...partsOfTier(tier, agentStore),
     notifies: options.notifySocket !== undefined,
     time,
     findings,
@@ -166,4 +164,12 @@ function fleetPortOf(
   store: DaemonParts["agentStore"],
 ): DaemonParts["fleet"] {
   return { role, globalApis, isStandalone, store };
+}
+
+function partsOfTier(
+  tier: Tier,
+  agentStore: DaemonParts["agentStore"],
+): Pick<DaemonParts, "fleet" | "addressColumn" | "derivedTables"> {
+  const { addressColumn, derivedTables = [] } = tier;
+  return { fleet: fleetPortOf(tier, agentStore), addressColumn, derivedTables };
 }

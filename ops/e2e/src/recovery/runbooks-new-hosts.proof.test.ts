@@ -46,7 +46,13 @@ async function startThreeHosts(): Promise<() => Promise<void>> {
   } finally {
     vi.unstubAllEnvs();
   }
-  return async () => fleet.stop().finally(async () => bucket.server.stop());
+  return async () => {
+    try {
+      await fleet.stop();
+    } finally {
+      await bucket.server.stop();
+    }
+  };
 }
 
 /** Leaves a machine of `hello` in the backup, which the loss of its host then kills. */

@@ -82,7 +82,11 @@ async function expectRejected(reason: string): Promise<void> {
 
 async function whileHeld(port: number, work: () => Promise<void>): Promise<void> {
   await host.run(`systemd-run --unit held-${port} --socket-property ListenStream=${port} true`);
-  await work().finally(async () => host.run(`systemctl stop held-${port}.socket`));
+  try {
+    await work();
+  } finally {
+    await host.run(`systemctl stop held-${port}.socket`);
+  }
 }
 
 async function joinWithFault(fault: string, step: string): Promise<CommandResult> {

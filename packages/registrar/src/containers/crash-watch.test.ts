@@ -43,6 +43,7 @@ function see(seconds: number, ...all: Sighting[]): unknown[] {
 test.each([
   [{}, CRASHED],
   [{ ExitCode: 0 }, "stopped"],
+  [{ ExitCode: 130 }, "stopped"],
   [{ ExitCode: 137 }, "stopped"],
   [{ ExitCode: 143 }, "stopped"],
   [{ ExitCode: 137, OOMKilled: true }, "8080: the container ran out of memory, and exited with status 137"],

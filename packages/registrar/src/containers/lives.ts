@@ -11,8 +11,8 @@ const STEADY_AFTER_MS = 10_000;
 const LOOP_RESTARTS = 3;
 /** After this time, a crashed container counts as a leftover. */
 const CRASH_KEPT_MS = 7 * 24 * 3_600_000;
-/** SIGKILL and SIGTERM give these statuses, and usually come from a stop request, even if the registrar saw none. */
-const STOP_STATUSES = [137, 143];
+/** Ctrl-C, SIGKILL and SIGTERM give these statuses, which usually mean a stop request, even if the registrar saw none. */
+const STOP_STATUSES = [130, 137, 143];
 
 export interface Life {
   /** The apps for which the container has had a healthy machine with a port. */

@@ -77,6 +77,18 @@ test("a new container clears one crash for good, and an older replica clears non
   expect(see(10, ...crashed)).toEqual(["stopped", CRASHED]);
 });
 
+test.each([
+  ["was stopped before two crashes clears one", { ExitCode: 0, FinishedAt: at(3) }, "stopped"],
+  ["was stopped after two crashes clears none", { ExitCode: 0, FinishedAt: at(6) }, CRASHED],
+  ["has crashed too clears no other crash", { FinishedAt: at(3) }, CRASHED],
+])("starting a container that %s", (_, state, wanted) => {
+  see(1, running(), running(0, { Id: "b" }), running(0, { Id: "old" }));
+  const crashed = [exited(), exited({}, { Id: "b" })];
+  see(7, ...crashed, exited(state, { Id: "old" }));
+  for (const seconds of [9, 10]) see(seconds, ...crashed, running(8, { Id: "old" }));
+  expect(see(11, ...crashed)).toEqual([wanted, CRASHED]);
+});
+
 test("a crash loop lasts until the container stays up, and a later restart is no loop", () => {
   see(1, running());
   expect(see(6, running(5, { RestartCount: 3 }))).toEqual([LOOPING]);

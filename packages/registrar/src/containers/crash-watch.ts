@@ -42,10 +42,9 @@ export class CrashWatch {
     const byShortId = new Map(this.#seen.map((it) => [shortId(it.container), it]));
     for (const { id, app, port } of services) {
       const seen = byShortId.get(id.replace(/-\d+$/, ""));
-      if (seen === undefined || !port || seen.life.served.includes(app)) continue;
-      const isNew = seen.life.served.length === 0;
-      seen.life = { ...seen.life, served: [...seen.life.served, app] };
-      const replaced = isNew ? replacedBy(seen.container, app, this.#seen, nowMs) : undefined;
+      if (seen === undefined || !port) continue;
+      const replaced = replacedBy(seen, app, this.#seen, nowMs);
+      seen.life = { ...seen.life, served: [...new Set([...seen.life.served, app])], idleSince: undefined };
       if (replaced === undefined) continue;
       replaced.life = { ...replaced.life, excusedRun: replaced.container.State.StartedAt };
       this.reviewAtMs = nowMs;

@@ -21,6 +21,8 @@ export interface Life {
   readonly steadyRestarts: number;
   /** The `StartedAt` of a run whose end is no failure, because the container was asked to stop or has been replaced. */
   readonly excusedRun?: string | undefined;
+  /** When the container stopped without a failure, unless it has served again since. */
+  readonly idleSince?: string | undefined;
   /** The addresses that the container had while it ran. Docker forgets them at the exit. */
   readonly network?: Container["NetworkSettings"];
 }
@@ -41,10 +43,13 @@ export function nextLife(before: Life | undefined, { container, hasStopEvent }: 
   const steadyRestarts = isSteady ? RestartCount : Math.min(life.steadyRestarts, RestartCount);
   if (State.Status === "running") {
     const network = { Ports: NetworkSettings?.Ports ?? null, Networks: NetworkSettings?.Networks ?? null };
-    return { served: life.served, steadyRestarts, network };
+    return { served: life.served, steadyRestarts, network, idleSince: life.idleSince };
   }
   const isAskedToStop = hasStopEvent === true || State.Status === "stopping";
-  return { ...life, steadyRestarts, excusedRun: isAskedToStop ? State.StartedAt : life.excusedRun };
+  const next = { ...life, steadyRestarts, excusedRun: isAskedToStop ? State.StartedAt : life.excusedRun };
+  const hasExited = msOf(State.FinishedAt) >= msOf(State.StartedAt);
+  const isIdle = hasExited && crashOf(next, { container }, nowMs) === undefined;
+  return { ...next, idleSince: isIdle ? State.FinishedAt : undefined };
 }
 
 /** Adds the reason to a container that has crashed, and gives it back its addresses. */
@@ -91,19 +96,23 @@ function isLeftover({ State, HostConfig }: Container, nowMs: number): boolean {
 }
 
 /**
- * Returns the crashed container that `successor` replaces, now that it has begun to serve `app`. It replaces only one,
- * and none that crashed after its own start, so that a healthy replica does not hide the failure of another.
+ * Returns the crashed container that `successor` replaces, now that it serves `app`. The successor is new, or was idle
+ * at the time of the crash, as in a rollback. It replaces only one container, and none that crashed after its own start,
+ * so that a healthy replica does not hide the failure of another.
  */
 export function replacedBy<T extends Sighting & { readonly life: Life }>(
-  successor: Container,
+  successor: T,
   app: string,
   others: readonly T[],
   nowMs: number,
 ): T | undefined {
+  const { served, idleSince } = successor.life;
+  if (served.length > 0 && idleSince === undefined) return undefined;
+  const [fromMs, untilMs] = [served.length > 0 ? msOf(idleSince) : 0, msOf(successor.container.State.StartedAt)];
   return others.find((other) => {
     const { Status, FinishedAt } = other.container.State;
     const hadExited =
-      !["running", "restarting"].includes(Status) && msOf(FinishedAt) <= msOf(successor.State.StartedAt);
+      !["running", "restarting"].includes(Status) && fromMs <= msOf(FinishedAt) && msOf(FinishedAt) <= untilMs;
     return hadExited && other.life.served.includes(app) && crashOf(other.life, other, nowMs) !== undefined;
   });
 }

@@ -46,6 +46,8 @@ test("Compose projects that share a name in the region are reported until a sett
   expect(await warnings([shop, blog], [])).toContain("projects blog, shop share the app db");
   expect(await warnings([shop], [blog])).toContain("projects blog, shop share the app db");
   expect(await warnings([shop], [shop])).toBe("");
+  const internal = { ...blog, NetworkSettings: {} };
+  expect(await warnings([shop, internal], [internal])).toBe("");
   expect(await warnings([shop], [container({ ...blog.Config.Labels, "patina.app": "db" })])).toBe("");
   expect(await warnings([shop, blog], [blog], { ...USUAL, composeNames: "service" })).toBe("");
   expectFound([shop, blog], ["db w:1", "db w:2"]);

@@ -63,7 +63,8 @@ function buildService(
   const tags = tagsFromLabels(labels, port);
   // Only a container's first service gets its labels for Traefik, which refuses a router that two services define.
   if (isFirst) tags.push(...traefikTags(context));
-  const meta = { ...metaFromLabels(labels), ...(isMain ? projectMeta(labels, settings) : {}) };
+  // A service without an address gets no traffic, so it cannot mix with another project's service.
+  const meta = { ...metaFromLabels(labels), ...(place && isMain ? projectMeta(labels, settings) : {}) };
   const check = place && isMain ? parseCheckLabel(labels["patina.check"]) : undefined;
   const weight = labels["patina.weight"];
   const { service, unfollowed: ignored } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");

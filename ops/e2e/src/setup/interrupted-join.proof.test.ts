@@ -116,10 +116,10 @@ describe("a worker", OPTIONS, () => {
   }, OPTIONS.timeout);
   afterAll(async () => hosts?.stop());
 
-  test("first joins once its address resolves and its ports are free", async () => {
+  test("is told of an address that does not resolve, and first joins once its ports are free", async () => {
     await createBundle();
     await renew(0, "box3");
-    await expectRejected("box3 is an SSH alias");
+    expect(await host.run(`${JOIN} --no-start 2>&1`)).toContain("box3 is an SSH alias");
     await renew(0);
     await whileHeld(8080, async () => expectRejected("api.address: cannot listen"));
     expect((await joinWithFault("kill", `start ${AGENT}`)).status).toBe(KILLED);

@@ -82,11 +82,10 @@ export async function checkAgent(
       return credentials === undefined ? [] : checkCertificate(credentials, memberConfig);
     });
     await add("addresses", async () => checkAddress("gossip.address", gossip.address, mustBeFree));
-    // A host that has already run with these names must be able to renew its keys, even while its resolver is down.
+    await add("addresses", async () => checkOwnName(memberConfig));
+    // A host that has already run with these seeds must be able to renew its keys, even while its resolver is down.
     const hasRun = dataConfig !== undefined && existsSync(dataConfig.node_dir);
     const former = (loadStarted ?? sectionsOf(file, env))(memberSections);
-    const isNewName = !hasRun || (former !== undefined && former.gossip.advertise !== gossip.advertise);
-    await add("addresses", async () => checkOwnName(memberConfig, purpose === "join-with-units" && isNewName));
     await add("peers", async () => checkSeeds(memberConfig, purpose !== "check" && hasRun ? former?.gossip.seeds : []));
     const { dir, key } = caDirectorySetting(memberConfig, loadSections, isRouter);
     // The last argument says whether the directory must contain the routers' CA, which only a worker requires.

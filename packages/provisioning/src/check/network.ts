@@ -33,21 +33,18 @@ export async function checkAddress(
 }
 
 /**
- * Reports if the host's own name does not resolve. That is only a note unless it `mustResolve`, because other hosts may
- * know the name. Also notes a name that resolves to loopback here, which Patina works around, unlike other programs.
+ * Reports if the host's own name does not resolve. That is only a note, because other hosts may know the name.
+ * Also notes a name that resolves to loopback here, which Patina works around, unlike other programs.
  */
-export async function checkOwnName(
-  { gossip }: Pick<DaemonConfig, "gossip">,
-  mustResolve: boolean,
-): Promise<readonly Finding[]> {
+export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const { host } = parseAddress(gossip.advertise ?? gossip.address);
   const { host: listening } = parseAddress(gossip.address);
   if (isLoopback(host) || isLoopback(listening)) return [];
   const addresses = await addressesOfName(host);
   if (addresses.length === 0) {
-    const text = `this host's address, ${host}, does not resolve here`;
+    const text = `this host's address, ${host}, does not resolve here, so other hosts may be unable to reach its agent and services`;
     const hint = `Use an --address that all hosts can resolve. If ${host} is an SSH alias, add the real address to its line in ~/.ssh/config, as in \`Host ${host} 10.0.0.13\`. If only this host cannot resolve the name, add it to /etc/hosts.`;
-    return [{ ...(mustResolve ? problem : note)("addresses", text), hint }];
+    return [{ ...note("addresses", text), hint }];
   }
   if (!addresses.every(isLoopback)) return [];
   const effect =

@@ -47,7 +47,7 @@ async function expectNoBacklogBefore(sinceMs: number): Promise<void> {
 test("the host passes its check, and takes manual checkpoints", async () => {
   const host = fleet.host("iad-1");
   expect(await host.client.call(API.createCheckpoint)).toMatchObject({ manual: true });
-  const check = [process.execPath, patinaIn(fleet.installed), "config", "check", host.config];
+  const check = [process.execPath, patinaIn(fleet.installed), "config", "check", host.config] as const;
   expect(await outputOf(host.run(check))).toContain("has a lock rule");
   await addMachine("good");
   await takeBase(host);

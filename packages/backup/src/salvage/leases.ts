@@ -110,8 +110,7 @@ export function watchRevertedLeases(nodeDir: string, database: ReplicatedDatabas
       .filter(({ worker, source }) => database.registrars.of(worker).some((it) => it.source === source && !it.isLapsed))
       .map(({ name }) => name);
     if (names.length === 0) return undefined;
-    const files = `--region ${region} --rollback ${generation}`;
-    return `a restore reverted rows that are leased to ${names.join(", ")}, and they have not been written since. Restart each lease's holder, or preview writing the rows back with \`patina salvage replay ${files} --leased --dry-run\`. If the restored rows are correct, run \`patina salvage dismiss ${files}\``;
+    return `a restore reverted rows that are leased to ${names.join(", ")}, and they have not been written since. Restart each lease's holder, or preview writing the rows back with \`patina salvage replay --region ${region} --rollback ${generation} --leased --dry-run\`. If the restored rows are correct, run \`patina salvage dismiss --region ${region} --rollback ${generation}\``;
   };
 }
 

@@ -64,6 +64,11 @@ const EXCEPTIONS: readonly Exception[] = [
     ],
   },
   {
+    why: "It makes the copies and links that one check reads, and then deletes them.",
+    may: [...WRITING, "symlink"],
+    paths: ["packages/provisioning/src/hosts/staging.ts"],
+  },
+  {
     why: "They make scratch files, which the next run makes again.",
     may: [...WRITING, ...REMOVING],
     paths: [

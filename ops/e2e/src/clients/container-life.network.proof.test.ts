@@ -17,7 +17,7 @@ import {
 } from "@patina/testkit";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ContainerSite } from "../testing/container-site.js";
+import { ContainerSite, SITE_NEEDS } from "../testing/container-site.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const SOON = { timeout: 45_000, interval: 500 };
@@ -109,7 +109,7 @@ for (const [engineName, needsEngine, startEngine] of [
   ["Podman", needsPodman(), startPodman],
   ["Docker", needsDocker(), startDocker],
 ] as const) {
-  describe(`under ${engineName}`, needsAll(needsRealNetwork("chromium", "promtool"), needsEngine), () => {
+  describe(`under ${engineName}`, needsAll(SITE_NEEDS, needsRealNetwork("chromium"), needsEngine), () => {
     const stops: (() => Promise<unknown>)[] = [];
 
     beforeAll(async () => {

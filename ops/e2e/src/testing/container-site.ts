@@ -3,7 +3,16 @@ import { Resolver } from "node:dns/promises";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { CHECKOUT, type Engine, type Fleet, type Host, PATINA, runCommand, type Service } from "@patina/testkit";
+import {
+  CHECKOUT,
+  type Engine,
+  type Fleet,
+  type Host,
+  needsRealNetwork,
+  PATINA,
+  runCommand,
+  type Service,
+} from "@patina/testkit";
 
 /** The container's first process keeps running the shell commands that the test writes to /own/order. */
 const OBEY = `trap 'exit $STOP_STATUS' TERM
@@ -11,6 +20,8 @@ serve() { [ "$up" ] || /busybox httpd -p $PORT -h /own; up=1; }
 while :; do eval "$(/busybox cat /own/order)"; /busybox sleep 0.3; done`;
 const HOST_NAME = "worker.test";
 const FIRST_PORT = 7001;
+
+export const SITE_NEEDS = needsRealNetwork("promtool");
 
 export class ContainerSite {
   readonly fleet: Fleet;

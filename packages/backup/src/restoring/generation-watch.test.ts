@@ -31,5 +31,5 @@ test("an agent whose turn comes while the store is down keeps running, and then 
   });
   onTestFinished(() => watch.close());
   await watch.check();
-  await expect.poll(() => steps, { timeout: 10_000 }).toEqual(["turn", "failure", "turn", "exit"]);
+  await expect.poll(() => steps).toEqual(["turn", "failure", "turn", "exit"]);
 });

@@ -1,12 +1,12 @@
 /** One agent is backed up, rolled back and recovered in a bucket that imitates a lock rule of R2. The tests share it. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, watch, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ImitatedProvider } from "@patina/checkpoint/testing";
 import { API } from "@patina/contract";
 import { type Fleet, outputOf, PATINA, patinaIn } from "@patina/testkit";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { expectRestoredRows, takeBase } from "../testing/stores.js";
 
@@ -58,10 +58,11 @@ test("Ctrl-C leaves no copy of the data behind", async () => {
   const env = { ...process.env, ...fleet.env, TMPDIR };
   const child = spawn(process.execPath, [PATINA, ...ROLLBACK, "--dry-run"], { env });
   let said = "";
-  child.stderr.on(
-    "data",
-    (text) => (said += String(text)).includes('"phase"') && !child.killed && child.kill("SIGINT"),
-  );
+  child.stderr.on("data", (text) => (said += String(text)));
+  const watcher = watch(TMPDIR, (_, name) => {
+    if (name?.startsWith("patina-restore") === true && !child.killed) child.kill("SIGINT");
+  });
+  onTestFinished(() => watcher.close());
   expect(await once(child, "exit"), said).toEqual([null, "SIGINT"]);
   expect(readdirSync(TMPDIR).filter((name) => name.startsWith("patina-restore"))).toEqual([]);
 });

@@ -21,6 +21,8 @@ describe("a region and its router", needsRealNetwork(), () => {
     { from: "global", to: "iad", text: /global-1 cannot reach iad/ },
     { from: "iad", to: "global", text: /no heartbeats from iad[^]*iad-1 of iad cannot reach any router/ },
   ])("verify fails while $from cannot call $to", async ({ from, to, text }) => {
+    // A worker links to a router only once it has been asked for an app.
+    await fleet.client("iad-1").request("/v1/apps/shop/endpoints", { accept: [404, 503] });
     fleet.drop(fleet.hosts(from), { to: fleet.hosts(to), oneWay: true, protocol: "tcp", toPort: 8080 });
     await expect
       .poll(async () => patina("verify", "--within", "0"), SOON)

@@ -211,13 +211,16 @@ test("a live query ends if a new row makes it huge", async () => {
 test("live queries together hold no more than their share of the memory", async () => {
   const leave = new AbortController();
   onTestFinished(() => leave.abort());
+  const open: Response[] = []; // Node closes a response that nothing refers to.
   const refusal = await beside(async () => {
     for (let n = 0; ; n++) {
       const sql = `SELECT id, hex(zeroblob(2000)) FROM machines LIMIT ${2000 + n}`;
       const live = await send("write", "/v1/subscriptions?skip_rows=true", sql, leave.signal);
       if (!live.ok) return live.text();
+      open.push(live);
     }
   });
+  expect(open).not.toHaveLength(0);
   expect(refusal).toContain("would hold more than");
 });
 

@@ -1,4 +1,4 @@
-/** A request that has waited for a stalled main thread finds the replica stale, whichever step has stalled. */
+/** A request that has waited for a stalled main thread finds the replica stale, whichever queued step has stalled. */
 import { once } from "node:events";
 import { createSocket } from "node:dgram";
 import { expect, onTestFinished, test } from "vitest";
@@ -22,8 +22,10 @@ test.each(["write", "stream-frame", "wake"] as const)("after a stall in a %s ste
   await once(socket, "listening");
   const response = new Promise((resolve) => socket.once("message", () => resolve(isCurrent())));
   let hasStalled = false;
-  driver.observeSteps(({ kind }) => {
-    if (hasStalled || kind !== stalledKind) return;
+  driver.observeSteps((input) => {
+    // The lag round runs inside a timer, after which Node may read its sockets before it runs the next round.
+    const isLagRound = input.kind === "wake" && input.timer.kind === "marks";
+    if (hasStalled || input.kind !== stalledKind || isLagRound) return;
     hasStalled = true;
     socket.send("request", socket.address().port, "127.0.0.1");
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS);

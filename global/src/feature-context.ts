@@ -5,7 +5,7 @@
  */
 import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
-import type { Rib } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import type { Hono } from "hono";
 import type { PublisherAuth } from "./index/publisher-auth.js";
 import type { IndexLoader } from "./index/reloads.js";

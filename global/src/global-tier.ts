@@ -9,23 +9,23 @@
  * An operator can turn off a feature or some index rows with an emergency "switch".
  */
 import type { Daemon } from "@patina/daemon";
-import { Watches } from "@patina/view-io";
-import { defaultRouterConfig, Rib } from "@patina/placement";
+import { defaultRouterConfig } from "@patina/placement";
+import { Rib, type RouterMap } from "@patina/router";
 import { CleanupStack, systemNow } from "@patina/system";
-import { RouterMetrics, addViewMetrics } from "@patina/telemetry";
-import type { RouterMap } from "@patina/view";
+import { addViewMetrics, RouterMetrics } from "@patina/telemetry";
+import { Watches } from "@patina/view-io";
 import type { GlobalConfig } from "./config.js";
+import { IndexRows } from "./index/index-rows.js";
 import { PublisherAuth } from "./index/publisher-auth.js";
-import { RepairRequests } from "./regions/repair-requests.js";
-import { recordOwnName } from "./own-name.js";
-import { introduceToExistingRegions } from "./regions/introductions.js";
-import { RouterDriver } from "./placement/router-driver.js";
 import { IndexLoader } from "./index/reloads.js";
 import { RouterStateFiles } from "./index/rib-files.js";
-import { IndexRows } from "./index/index-rows.js";
+import { recordOwnName } from "./own-name.js";
+import { RouterDriver } from "./placement/router-driver.js";
+import { watchRegions } from "./region-watch.js";
+import { introduceToExistingRegions } from "./regions/introductions.js";
+import { RepairRequests } from "./regions/repair-requests.js";
 import { buildApi } from "./router-api.js";
 import { type Components, type IndexComponents, isSwitchedOff, type Lookups } from "./router-components.js";
-import { watchRegions } from "./region-watch.js";
 
 import * as features from "./features.js";
 

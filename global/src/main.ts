@@ -4,7 +4,7 @@
  * that is specific to a router.
  */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
-import { INDEX_TABLES } from "@patina/placement";
+import { INDEX_TABLES } from "@patina/router";
 import { globalConfigSchema } from "./config.js";
 import { GlobalTier } from "./global-tier.js";
 import { SCHEMA_FILES } from "./tier.js";

@@ -7,13 +7,14 @@
  *   finding, a warning in `patina status`.
  */
 import type { Daemon } from "@patina/daemon";
-import { gradesOf, type RegionState, type Rib } from "@patina/placement";
+import { gradesOf, type RegionState } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { PublisherAuth } from "./index/publisher-auth.js";
+import type { RouterDriver } from "./placement/router-driver.js";
 import { introduceRouters } from "./regions/introductions.js";
 import { logReachabilityChanges, recordRegionOutages } from "./regions/outages.js";
-import type { RouterDriver } from "./placement/router-driver.js";
 
 interface RegionWatchOptions {
   /** Holds each region's last heartbeat. */

@@ -3,7 +3,8 @@
  * app, the router finds the app's regions in that index, and fetches the instances from those regions.
  */
 import type { Daemon } from "@patina/daemon";
-import type { Feature, Rib } from "@patina/placement";
+import type { Feature } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Watches } from "@patina/view-io";
 import type { PublisherAuth } from "./index/publisher-auth.js";

@@ -9,13 +9,13 @@
  */
 import { serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
-import type { Rib, StoredPlacement } from "@patina/placement";
+import type { Rib, StoredPlacement } from "@patina/router";
 import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
-import type { IndexLoader } from "./reloads.js";
-import type { IndexRows, WithdrawnRow } from "./index-rows.js";
 import { INDEX } from "../tier.js";
 import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.js";
+import type { IndexRows, WithdrawnRow } from "./index-rows.js";
+import type { IndexLoader } from "./reloads.js";
 
 export interface AuditParts {
   /** The index as it is stored in the database. */

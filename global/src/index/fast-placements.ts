@@ -9,8 +9,8 @@
  * stands for the id of the database that wrote the row (`origin`).
  */
 import type { SqlValue } from "@patina/base";
-import type { StoredPlacement } from "@patina/placement";
 import type { ReplicatedDatabase } from "@patina/database";
+import type { StoredPlacement } from "@patina/router";
 import type { RegionNames } from "./region-names.js";
 
 const SEPARATOR = "\x1f";

@@ -7,6 +7,7 @@ import { bodyOf, serve } from "@patina/api";
 import { AppError, asAppError, type RowWrite, usableApi } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Daemon, revokedDigest } from "@patina/daemon";
+import { REGION_NAME } from "@patina/placement";
 import {
   Admission,
   heartbeatWrite,
@@ -14,15 +15,14 @@ import {
   placementWrites,
   type Publication,
   type Refusal,
-  REGION_NAME,
   type Rib,
-} from "@patina/placement";
+} from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
-import type { PublisherAuth } from "./publisher-auth.js";
 import { IndexRows } from "./index-rows.js";
 import { validateRows } from "./published-rows.js";
+import type { PublisherAuth } from "./publisher-auth.js";
 
 export interface IndexParts {
   readonly daemon: Daemon;

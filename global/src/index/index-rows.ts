@@ -6,8 +6,8 @@
  * Values are returned unvalidated, so that the router can quarantine a damaged row.
  */
 import { must, type SqlValue } from "@patina/base";
-import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
 import { decodeKey, encodeKey, type ReplicatedDatabase } from "@patina/database";
+import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/router";
 import { Slices } from "@patina/system";
 import { readPlacementsFast } from "./fast-placements.js";
 import { RegionNames } from "./region-names.js";

@@ -8,7 +8,7 @@
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { messageOf } from "@patina/base";
-import type { ApplyJournal } from "@patina/placement";
+import type { ApplyJournal } from "@patina/router";
 
 export class Journal implements ApplyJournal {
   readonly #path: string;

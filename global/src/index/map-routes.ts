@@ -3,9 +3,9 @@
  * routes list and retry the quarantine, which holds the invalid index rows that are kept out of the map. The other two
  * read and set the "switches", with which an operator can turn off parts of the index or features at this router.
  */
-import { bodyOf, type EventsPort, admittedRequestOf, serve } from "@patina/api";
+import { admittedRequestOf, bodyOf, type EventsPort, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
-import type { Rib } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import type { Hono } from "hono";
 import type { IndexLoader } from "./reloads.js";
 import type { RouterStateFiles } from "./rib-files.js";

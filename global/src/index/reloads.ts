@@ -5,7 +5,7 @@
  * starts over.
  */
 import { AppError } from "@patina/base";
-import type { Rib } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import { Slices } from "@patina/system";
 
 export class IndexLoader {

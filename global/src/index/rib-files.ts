@@ -9,7 +9,8 @@
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { NOTHING_OFF, type Quarantine, type Switches } from "@patina/placement";
+import { NOTHING_OFF, type Switches } from "@patina/placement";
+import type { Quarantine } from "@patina/router";
 import type { Logger } from "@patina/telemetry";
 import { DirectoryWatch } from "./directory-watch.js";
 import { Journal } from "./journal.js";

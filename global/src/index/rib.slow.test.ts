@@ -2,22 +2,22 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Database } from "@patina/sqlite";
-import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { Hono } from "hono";
 import { problemResponse } from "@patina/api";
 import { partOf, type RowWrite } from "@patina/base";
 import type { Answer, API } from "@patina/contract";
-import { placementWrites, Rib } from "@patina/placement";
-import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { ReplicatedDatabase } from "@patina/database";
+import { placementWrites, Rib } from "@patina/router";
+import { Database } from "@patina/sqlite";
+import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { createLogger } from "@patina/telemetry";
+import { Hono } from "hono";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { INDEX } from "../tier.js";
 import { addAuditRoutes } from "./audit-routes.js";
+import { IndexRows } from "./index-rows.js";
 import { IndexLoader } from "./reloads.js";
 import { RouterStateFiles } from "./rib-files.js";
-import { IndexRows } from "./index-rows.js";
+import fc from "fast-check";
 
 const schemaSql = ["010-placements", "020-regions"]
   .map((name) => readFileSync(new URL(`../../schema/${name}.sql`, import.meta.url), "utf8"))

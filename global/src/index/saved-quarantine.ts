@@ -8,7 +8,7 @@
  */
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
-import { Quarantine, type QuarantinedRow, suspectsIn } from "@patina/placement";
+import { Quarantine, type QuarantinedRow, suspectsIn } from "@patina/router";
 import { BackgroundFile } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";

@@ -12,11 +12,12 @@
 import { hlcToMs, messageOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { gradeOf, type Rib } from "@patina/placement";
+import { gradeOf } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
+import { quarantinedRowJson } from "../index/map-routes.js";
 import { regionRequests } from "../regions/region-requests.js";
 import type { RouterDriver } from "./router-driver.js";
-import { quarantinedRowJson } from "../index/map-routes.js";
 
 /** A safety limit on the number of regions that are asked. Real fleets have fewer. */
 const REGIONS_MAX = 256;

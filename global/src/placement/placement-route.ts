@@ -11,10 +11,10 @@
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Placement, ResolveOptions } from "@patina/placement";
-import { PLACEMENT_STATUS, parseResolveOptions } from "@patina/view-io";
+import type { CachedPlacement } from "@patina/router";
 import { monotonicMs } from "@patina/system";
 import type { AgentMetrics } from "@patina/telemetry";
-import type { CachedPlacement } from "@patina/view";
+import { parseResolveOptions, PLACEMENT_STATUS } from "@patina/view-io";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
 import { PlacementJsonTemplate } from "./aged-text.js";

@@ -6,17 +6,11 @@
  * If the index lists `web` in `iad`, but `iad` says that it has no such app, the lookup also yields a "correction".
  * This class passes that to `onWrongRow`, so that `iad` can be asked to repair the index.
  */
-import { connectToRegions, systemClock } from "@patina/view-io";
 import type { Correction, Placement, ResolveOptions, RouterConfig, Switches } from "@patina/placement";
+import { type Resolved, type Router, type RouterMap, startRouter } from "@patina/router";
 import type { RouterMetrics } from "@patina/telemetry";
-import {
-  defaultLinkConfig,
-  defaultViewConfig,
-  type Resolved,
-  type Router,
-  type RouterMap,
-  startRouter,
-} from "@patina/view";
+import { defaultLinkConfig, defaultViewConfig } from "@patina/view";
+import { connectToRegions, systemClock } from "@patina/view-io";
 import type { WrongRow } from "../regions/repair-requests.js";
 
 export interface RouterDriverOptions {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { problemResponse } from "@patina/api";
-import { SmallFleet } from "@patina/view/testing";
+import { SmallFleet } from "@patina/router/testing";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { addQueryRoutes } from "./query-routes.js";

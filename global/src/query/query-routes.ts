@@ -10,9 +10,8 @@
 import { jsonBody, problemOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import type { Rib } from "@patina/placement";
+import type { Rib, Router } from "@patina/router";
 import { systemNow } from "@patina/system";
-import type { Router } from "@patina/view";
 import type { Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import { fanOutQuery, type Target } from "./scatter.js";

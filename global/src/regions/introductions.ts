@@ -10,7 +10,8 @@ import { PatinaClient } from "@patina/api";
 import { isUpFor, messageOf, Rng } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { defaultRouterConfig, gradeOf, type RegionState, type Rib } from "@patina/placement";
+import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import { everySeconds, newSeed, systemNow } from "@patina/system";
 
 const EVERY_MS = 5000;

@@ -5,7 +5,8 @@
  */
 import { coordinatorOf } from "@patina/base";
 import { type Daemon, recordOutages } from "@patina/daemon";
-import { defaultLinkConfig, type RegionLinks } from "@patina/view";
+import type { RegionLinks } from "@patina/router";
+import { defaultLinkConfig } from "@patina/view";
 
 const CONTACT_LINES = {
   lost: "a region is lost, so other regions get its traffic",

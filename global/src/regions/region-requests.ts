@@ -6,8 +6,8 @@
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { RegionRequests } from "@patina/features";
+import type { RegionLinks } from "@patina/router";
 import { requestAny } from "@patina/view-io";
-import type { RegionLinks } from "@patina/view";
 
 const TIMEOUT_MS = 2000;
 

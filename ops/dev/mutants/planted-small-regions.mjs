@@ -32,6 +32,6 @@ export const PLANTED_SMALL_REGIONS = [
     file: "packages/view/src/link/newer-cache.ts",
     from: "KEEP_MS = 30_000",
     to: "KEEP_MS = 0",
-    test: "packages/view/src/stale-region.test.ts",
+    test: "packages/router/src/views/stale-region.test.ts",
   },
 ];

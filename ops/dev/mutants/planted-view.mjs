@@ -1,10 +1,10 @@
 /** Planted bugs in links and views. */
 const VIEW = "packages/view/src";
-const LINK = `${VIEW}/link/link.cpu.slow.test.ts`;
-const VIEWS = `${VIEW}/view.test.ts`;
-const LARGE = `${VIEW}/large-apps.cpu.slow.test.ts`;
-const SHARES = `${VIEW}/shares.test.ts`;
-const CATALOG = `${VIEW}/catalog/catalog.test.ts`;
+const LINK = "packages/router/src/views/link.cpu.slow.test.ts";
+const VIEWS = "packages/router/src/views/view.test.ts";
+const LARGE = "packages/router/src/views/large-apps.cpu.slow.test.ts";
+const SHARES = "packages/router/src/views/shares.test.ts";
+const CATALOG = "packages/router/src/views/catalog.test.ts";
 const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.sized.cpu.slow.test.ts";
 const TRAFFIC = "ops/e2e/src/placement/traffic.network.proof.test.ts";
 
@@ -49,25 +49,25 @@ export const PLANTED_VIEW = [
     file: `${VIEW}/worker/borrowed-region.ts`,
     from: " || this.#link?.excluded?.includes(worker) !== true",
     to: "",
-    test: "packages/view/src/stale-standalone.test.ts",
+    test: "packages/router/src/views/stale-standalone.test.ts",
   },
   {
     name: "view: a stale worker borrows from a stale peer",
     file: `${VIEW}/worker/borrowing-link.ts`,
     from: 'if (peer.stale_ms !== undefined) return "its replica is stale";',
     to: "",
-    test: `${VIEW}/stale-standalone.test.ts`,
+    test: "packages/router/src/views/stale-standalone.test.ts",
   },
   {
     name: "view: a stale worker borrows from a later generation",
     file: `${VIEW}/worker/borrowing-link.ts`,
     from: "peer.generation !== generation",
     to: "peer.generation < generation",
-    test: `${VIEW}/stale-standalone.test.ts`,
+    test: "packages/router/src/views/stale-standalone.test.ts",
   },
   {
     name: "view: a stale router asks no region that its index lacks",
-    file: `${VIEW}/router/unheard-regions.ts`,
+    file: "packages/router/src/lookups/unheard-regions.ts",
     from: "overdue: regionsWithoutHeartbeatFor(overdueMs)",
     to: "overdue: regionsWithoutHeartbeatFor(Infinity)",
     test: FLEETS,
@@ -77,7 +77,7 @@ export const PLANTED_VIEW = [
     file: `${VIEW}/feed/topic.ts`,
     from: "this.isWithheld = reply === undefined;",
     to: "this.isWithheld = false;",
-    test: `${VIEW}/stale-router.test.ts`,
+    test: "packages/router/src/views/stale-router.test.ts",
   },
   {
     name: "view: a frozen agent keeps the followed apps",
@@ -102,7 +102,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: workers are not told that their router waits for apps",
-    file: `${VIEW}/router/router-status.ts`,
+    file: "packages/router/src/lookups/router-status.ts",
     from: "mirror.allCurrentAtMs",
     to: "mirror.currentAtMs",
     test: LINK,
@@ -179,7 +179,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a placement is given again however old it is",
-    file: `${VIEW}/router/resolver.ts`,
+    file: "packages/router/src/lookups/resolver.ts",
     from: "ages.every((ageMs) => ageMs <= maxMs)",
     to: "ages.every((ageMs) => ageMs >= 0)",
     test: LINK,
@@ -256,7 +256,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: unknown names fill a router",
-    file: `${VIEW}/router/held-apps.ts`,
+    file: "packages/router/src/lookups/held-apps.ts",
     from: "const NAMES_PART = 0.1;",
     to: "const NAMES_PART = 1;",
     test: SHARES,

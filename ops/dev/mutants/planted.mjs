@@ -280,7 +280,7 @@ export const PLANTED = [
     file: "packages/view/src/worker/borrowed-region.ts",
     from: "own.prefersOldLists?.() === true ||",
     to: "true ||",
-    test: "packages/view/src/stale-standalone.test.ts",
+    test: "packages/router/src/views/stale-standalone.test.ts",
   },
   {
     name: "an agent exits for a restore while the store is down",

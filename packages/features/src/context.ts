@@ -9,7 +9,7 @@ import type { Answer, Api } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { WorkerTraffic } from "@patina/health";
-import type { Rib } from "@patina/placement";
+import type { Rib } from "@patina/router";
 import type { Catalog, View } from "@patina/view";
 import type { Hono } from "hono";
 

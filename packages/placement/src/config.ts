@@ -62,3 +62,5 @@ export function checkRouterConfig(config: RouterConfig): void {
   assert(config.freshMs <= config.staleMs, "fresh comes before stale");
   assert(config.candidatesMax >= 1 && config.probesMax >= 0 && config.instancesMax >= 1, "limits are positive");
 }
+
+export const REGION_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;

@@ -28,20 +28,38 @@ export type {
   RegionPart,
   WireReply,
 } from "./wire/messages.js";
-export { columnsOf } from "./wire/parts.js";
+export { type Columns, columnsOf, hasColumns } from "./wire/parts.js";
 export { applyPatch, patchOf } from "./wire/patch.js";
 export { connectLocally } from "./link/local-channel.js";
-export { withAddedAge } from "./sources/ages.js";
-export { type RegionLink, sizeOfRegionPart } from "./sources/region-answers.js";
-export { RegionLinks, type RouterMap } from "./router/region-links.js";
-export type { CachedPlacement, Resolved } from "./router/resolver.js";
-export { type Router, startRouter } from "./router/router.js";
+export { regionAgeFunction, withAddedAge } from "./sources/ages.js";
+export {
+  delaysOf,
+  flagIncompleteRows,
+  lastKnownExpiryMs,
+  liveAnswer,
+  type RegionLink,
+  rowsAwaitedUntilMs,
+  sizeOfRegionPart,
+  unreachableAnswer,
+  whyOutdatedByRestore,
+} from "./sources/region-answers.js";
 export type { RegionPeers } from "./worker/borrowing-link.js";
 export type { OwnRegion } from "./worker/own-region.js";
 export { ALL_OTHERS } from "./worker/other-regions.js";
 export { toPlacedRegion } from "./worker/own-state.js";
 export { WorkerSource } from "./worker/worker-source.js";
-export { type AppChangeKind, type DetailLevel, AppSnapshot } from "./app-snapshot.js";
+export {
+  type AppChangeKind,
+  AppSnapshot,
+  type DetailLevel,
+  type SnapshotData,
+  type ViewSource,
+} from "./app-snapshot.js";
 export { View } from "./view.js";
 export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";
 export { ThrottledApps } from "./watch/throttled-apps.js";
+export type { MirrorEntry } from "./link/mirror.js";
+export type { AskResult } from "./link/round.js";
+export type { AppFormat, FeedSource } from "./feed/source.js";
+export { snapshotAgeFunction } from "./sources/snapshot-age.js";
+export { withLocalCorrections } from "./worker/amend.js";

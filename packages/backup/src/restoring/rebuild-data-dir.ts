@@ -30,7 +30,7 @@ import {
   revokeTokensIn,
 } from "@patina/database";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { INDEX_TABLES } from "@patina/placement";
+import { INDEX_TABLES } from "@patina/router";
 import { newNodeId } from "@patina/system";
 import { settleLeases } from "../salvage/leases.js";
 import { salvageReadable } from "../salvage/salvage-readable.js";

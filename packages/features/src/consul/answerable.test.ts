@@ -1,7 +1,7 @@
 /** Which requests have to wait while a router's catalog is loading. */
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Catalog } from "@patina/view";
-import { SmallFleet } from "@patina/view/testing";
+import { SmallFleet } from "@patina/router/testing";
 import { expect, test } from "vitest";
 import { assertAnswerable, hasLoadedEnough } from "./answerable.js";
 import { parseQuery } from "./query.js";

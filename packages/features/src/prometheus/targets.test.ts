@@ -1,7 +1,7 @@
 /** Prometheus keeps its last list after an error, so a list that would be short must be an error. */
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Catalog } from "@patina/view";
-import { SmallFleet } from "@patina/view/testing";
+import { SmallFleet } from "@patina/router/testing";
 import { expect, test } from "vitest";
 import { prometheusTargets } from "./targets.js";
 

@@ -6,7 +6,7 @@
 import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, mapLimited } from "@patina/operator";
-import { heartbeatWrite, placementWrites } from "@patina/placement";
+import { heartbeatWrite, placementWrites } from "@patina/router";
 import type { RestoreCluster } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
 

@@ -8,7 +8,7 @@ import { revocationTimesByNode } from "@patina/backup";
 import { AppError, asAppError } from "@patina/base";
 import { highestGenerationInUse, type ObjectStore } from "@patina/checkpoint";
 import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select } from "@patina/database";
-import { INDEX_TABLES } from "@patina/placement";
+import { INDEX_TABLES } from "@patina/router";
 import { newNodeId } from "@patina/system";
 import { select } from "../rewrite/exact-query.js";
 import { addLatestCheckpoint, type UsableRouters } from "./checkpoint-rows.js";

@@ -6,9 +6,9 @@
 import { PatinaClient } from "@patina/api/client";
 import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
-import { TOKENS, ORDERS, MEMBERS_TABLE_NAME, SCHEMAS_TABLE_NAME } from "@patina/database";
-import { type FleetAgent, type Fleet, mapLimited, agentsOfCluster, isUnreachable } from "@patina/operator";
-import { INDEX_TABLES } from "@patina/placement";
+import { MEMBERS_TABLE_NAME, ORDERS, SCHEMAS_TABLE_NAME, TOKENS } from "@patina/database";
+import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
+import { INDEX_TABLES } from "@patina/router";
 
 export interface RunningAgent extends FleetAgent {
   readonly node: string;

@@ -1,16 +1,9 @@
 /** One agent of a region that serves its feed on a real socket, and a router that follows it. Only the rows are in memory. */
 import { type Port, serveApi } from "@patina/api";
 import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF } from "@patina/placement";
+import { type Router, startRouter } from "@patina/router";
 import { systemNow } from "@patina/system";
-import {
-  type AppReply,
-  defaultLinkConfig,
-  defaultViewConfig,
-  Feed,
-  type RegionPart,
-  type Router,
-  startRouter,
-} from "@patina/view";
+import { type AppReply, defaultLinkConfig, defaultViewConfig, Feed, type RegionPart } from "@patina/view";
 import { Hono } from "hono";
 import { connectToRegions } from "../links/connect.js";
 import { LINK_PATH, linkSocket } from "../links/link-socket.js";

@@ -1,6 +1,6 @@
 /** Turns and rests, in virtual time. */
 import { expect, test } from "vitest";
-import { VirtualClock } from "../testing/small-fleet.js";
+import { VirtualClock } from "../testing/virtual-clock.js";
 import { ThrottledApps } from "./throttled-apps.js";
 
 test("a costly app that always changes takes a fifth of the time, and no other app waits through its rests", async () => {

@@ -3,18 +3,17 @@
  * is copied with its world, so no function in it refers to another object.
  */
 import type { Now } from "@patina/base";
+import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
+import { gradeOf, planResolve } from "@patina/placement";
 import {
   Admission,
   defaultAdmissionConfig,
-  gradeOf,
   heartbeatWrite,
   placementWrites,
-  planResolve,
   Quarantine,
   type Refusal,
   Rib,
-} from "@patina/placement";
-import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
+} from "@patina/router";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.js";
 import { judgePublication, type Publication } from "../../tiers/global/judge-publication.js";

@@ -1,6 +1,6 @@
 /** Regions, borders and the index as the search explores them, and single histories for tests and `--replay`. */
-import { defaultAdmissionConfig } from "@patina/placement";
 import { testBorderConfig } from "@patina/border";
+import { defaultAdmissionConfig } from "@patina/router";
 import { deepCopy } from "../deep-copy.js";
 import type { Explorable } from "../search.js";
 import { choicesOf, type TierScope } from "./choices.js";

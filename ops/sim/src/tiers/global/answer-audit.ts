@@ -1,7 +1,7 @@
 /** Answers a border's audit from the production map and the model of the table, as a global agent's routes do. */
 import { amongParts, partOf } from "@patina/base";
-import type { Rib } from "@patina/placement";
 import type { AuditRequest, BorderInput, IndexedRow } from "@patina/border";
+import type { Rib } from "@patina/router";
 import type { IndexTable } from "./index-table.js";
 
 export interface Audited {

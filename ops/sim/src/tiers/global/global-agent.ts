@@ -4,23 +4,27 @@
  */
 import { type ChangedRow, CURRENT_REPLICA, type Now, replicaStateOf, type RowWrite } from "@patina/base";
 import {
+  type Correction,
+  defaultRouterConfig,
+  NOTHING_OFF,
+  type Placement,
+  type RouterConfig,
+} from "@patina/placement";
+import {
   Admission,
   defaultAdmissionConfig,
-  type Correction,
   heartbeatWrite,
-  type Placement,
   placementWrites,
   type PublishedRow,
-  NOTHING_OFF,
   Quarantine,
   type QuarantinedRow,
   type Refusal,
   type RegionHeartbeat,
   Rib,
-  type RouterConfig,
-  defaultRouterConfig,
-} from "@patina/placement";
-import { type Clock, type Connect, type RegionPart, type Router, startRouter } from "@patina/view";
+  type Router,
+  startRouter,
+} from "@patina/router";
+import type { Clock, Connect, RegionPart } from "@patina/view";
 import { TIER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
 import { changedRowOf, type IndexState, IndexTable } from "./index-table.js";
 import { judgePublication, type Publication } from "./judge-publication.js";

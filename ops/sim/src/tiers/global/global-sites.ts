@@ -4,17 +4,18 @@
  */
 import { must, rendezvous } from "@patina/base";
 import type { AuditRequest, BorderInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
-import { gradeOf, type Refusal } from "@patina/placement";
+import { gradeOf } from "@patina/placement";
+import type { Refusal } from "@patina/router";
 import type { Connect, RegionPart } from "@patina/view";
 import { connect } from "../links/connection.js";
 import { processClock } from "../links/process-clock.js";
 import type { DiskFate } from "../plan/tier-fault.js";
-import type { TierWorld } from "../world/tier-world.js";
 import type { Site } from "../world/fleet-network.js";
+import type { TierWorld } from "../world/tier-world.js";
 import { answerAudit } from "./answer-audit.js";
 import { GlobalAgent, TIER_ROUTER_CONFIG } from "./global-agent.js";
-import type { Publication } from "./judge-publication.js";
 import type { IndexState } from "./index-table.js";
+import type { Publication } from "./judge-publication.js";
 
 const ROUND_MS = 500;
 /** How long a global agent collects doubts about a region's rows before it reports them. */

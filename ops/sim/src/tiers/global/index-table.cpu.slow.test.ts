@@ -1,13 +1,13 @@
 /** Compares the model of the index table with the store: the same writes with the same stamps give the same rows. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
-import { expect, test } from "vitest";
 import type { Change, RowWrite } from "@patina/base";
-import { placementWrites } from "@patina/placement";
 import { ReplicatedDatabase } from "@patina/database";
+import { placementWrites } from "@patina/router";
+import { expect, test } from "vitest";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { type IndexState, IndexTable } from "./index-table.js";
+import fc from "fast-check";
 
 const schemaSql = readFileSync(new URL("../../../../../global/schema/010-placements.sql", import.meta.url), "utf8");
 const WALL_MS = 1_800_000_000_000;

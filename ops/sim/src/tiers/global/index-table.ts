@@ -3,7 +3,7 @@
  * stamp wins, as in the store.
  */
 import { type ChangedRow, compareStamps, type RowWrite, type SqlValue, type Stamp } from "@patina/base";
-import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
+import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/router";
 
 export interface IndexState {
   readonly table: string;

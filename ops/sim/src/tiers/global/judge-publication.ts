@@ -1,6 +1,6 @@
 /** Passes a border's message to the production admission, with what this global agent knows of the region. */
 import type { Hlc, Now } from "@patina/base";
-import { type Admission, lastHeartbeat, type Refusal, type Rib } from "@patina/placement";
+import { type Admission, lastHeartbeat, type Refusal, type Rib } from "@patina/router";
 import type { IndexTable } from "./index-table.js";
 
 /** One message of a border. `holder` is the region whose credential signed it. */

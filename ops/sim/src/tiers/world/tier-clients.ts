@@ -4,7 +4,7 @@
  */
 import { must, type Rng } from "@patina/base";
 import type { Placement } from "@patina/placement";
-import type { Resolved } from "@patina/view";
+import type { Resolved } from "@patina/router";
 import { type GlobalAgent, placementText } from "../global/global-agent.js";
 import type { MachineState } from "../region/detail.js";
 import type { RegionSite } from "../region/region-site.js";

@@ -12,6 +12,7 @@ import {
   relatedNames,
   type RouterView,
 } from "@patina/placement";
+import { type Router, startRouter } from "@patina/router";
 import { freePorts } from "@patina/security/testing";
 import { systemNow } from "@patina/system";
 import {
@@ -25,18 +26,16 @@ import {
   Feed,
   type FleetPart,
   type RegionPart,
-  type Router,
   routerLinkConfig,
-  startRouter,
   View,
   type ViewConfig,
   WorkerSource,
 } from "@patina/view";
-import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
 import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.js";
 import { startDnsThread } from "../dns-thread.js";
 import { type MainThreadChannelOptions, serveNames } from "../main-thread-channel.js";
+import * as dns from "dns-packet";
 
 export const DOMAIN = "patina.internal";
 const THREAD = new URL("../../../dist/dns/dns.worker.js", import.meta.url);

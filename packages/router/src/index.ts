@@ -1,0 +1,28 @@
+/**
+ * This package is the logic of a router. It decides which rows the global index accepts, keeps the index in memory, and
+ * resolves an app by asking the regions that the index names. It must not do I/O: `global/` supplies its database,
+ * sockets and routes.
+ */
+export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.js";
+export {
+  heartbeatWrite,
+  INDEX_TABLES,
+  lastHeartbeat,
+  placementWrites,
+  type PublishedRow,
+  type RegionHeartbeat,
+} from "./admission/index-writes.js";
+export type {
+  PageEnd,
+  PlacementsPage,
+  RibRows,
+  StoredPlacement,
+  StoredRegion,
+  ApplyJournal,
+} from "./rib/rib-options.js";
+export { Rib } from "./rib/rib.js";
+export { suspectsIn } from "./rib/row-state.js";
+export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
+export { RegionLinks, type RouterMap } from "./lookups/region-links.js";
+export type { CachedPlacement, Resolved } from "./lookups/resolver.js";
+export { type Router, startRouter } from "./lookups/router.js";

@@ -1,0 +1,119 @@
+/** A stale worker that knows no router borrows its region's apps from a current peer, and from no other. */
+import { must } from "@patina/base";
+import { defaultViewConfig, type View } from "@patina/view";
+import { beforeEach, describe, expect, test } from "vitest";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+
+const BORROWED_MS = defaultViewConfig.borrowAfterMs + 1500;
+const OLD = { generation: 1, class: "serving", machines: [{ id: "old", address: "10.0.0.1:80" }] } as const;
+
+let fleet: SmallFleet;
+let worker: View;
+let first: RegionAgent;
+let second: RegionAgent;
+
+async function listedAfter(ms: number): Promise<string | undefined> {
+  await fleet.clock.run(ms);
+  return idsOf(worker.subscribeAndRead("web", "endpoints"))?.join();
+}
+
+beforeEach(async () => {
+  fleet = new SmallFleet();
+  const peers = fleet.addRegion("iad", 2);
+  [first, second] = [must(peers[0], "a peer"), must(peers[1], "a peer")];
+  fleet.place("iad", "web", "new");
+  fleet.workersCutOffSinceMs = fleet.clock.monotonicMs() - 1;
+  worker = fleet.addWorker("iad", {}, undefined, {
+    replyOf: (app) => ({ app, part: app === "web" ? OLD : { ...OLD, class: null, machines: [] } }),
+    isStandalone: () => true,
+    isFrozen: () => true,
+  });
+  await fleet.seen(worker, "web", "endpoints");
+});
+
+test("it follows a peer's changes with a true age, and returns to its own replica", async () => {
+  expect(await listedAfter(BORROWED_MS)).toBe("new");
+  expect(worker.subscribeAndRead("web", "endpoints").ageMs(fleet.clock.monotonicMs())).toBeLessThan(1000);
+  fleet.place("iad", "web", "newer");
+  expect(await listedAfter(100)).toBe("newer");
+  fleet.workersCutOffSinceMs = undefined;
+  expect(await listedAfter(1000)).toBe("old");
+});
+
+test("the first lookup finds an app that its replica has never had, and denies none", async () => {
+  await fleet.clock.run(BORROWED_MS);
+  fleet.place("iad", "api", "unseen");
+  expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["unseen"]);
+  expect((await fleet.seen(worker, "typo", "endpoints")).placement.result).toBe("unknown");
+});
+
+test("it confirms a drain only while its lists come from a current peer that has the drain", async () => {
+  const { borrowed } = must(fleet.workerSources[0], "the worker");
+  for (const peer of [first, second]) peer.excluded = ["drained"];
+  expect(borrowed.hasDrainOf("drained")).toBe(false);
+  await fleet.clock.run(BORROWED_MS);
+  expect([borrowed.hasDrainOf("drained"), borrowed.hasDrainOf("other")]).toEqual([true, false]);
+  fleet.set("down", "iad-1", "iad-2");
+  await fleet.clock.run(BORROWED_MS);
+  expect(borrowed.hasDrainOf("drained")).toBe(false);
+});
+
+test("once writers have had time to repair, a settling worker keeps only the lists that its replica lacks", async () => {
+  let isUnrepaired = true;
+  const settling = fleet.addWorker("iad", {}, undefined, {
+    replyOf: (app) => (app === "web" ? { app, part: OLD } : { app, failure: "it is settling" }),
+    isStandalone: () => true,
+    isSettling: () => true,
+    prefersOldLists: () => isUnrepaired,
+  });
+  const lists = () => ["web", "api"].map((app) => idsOf(settling.subscribeAndRead(app, "endpoints"))?.join());
+  fleet.place("iad", "api", "unseen");
+  lists();
+  await fleet.clock.run(BORROWED_MS);
+  fleet.set("down", "iad-1", "iad-2");
+  await fleet.clock.run(BORROWED_MS);
+  expect(lists()).toEqual(["new", "unseen"]);
+  isUnrepaired = false;
+  await fleet.clock.run(1000);
+  expect(lists()).toEqual(["old", "unseen"]);
+});
+
+test("it moves to the fleet's first router", async () => {
+  await fleet.clock.run(BORROWED_MS);
+  fleet.addRouter();
+  for (const api of ["iad-1", "iad-2"]) fleet.refused.add(`worker>${api}`);
+  fleet.place("iad", "web", "newer");
+  expect(await listedAfter(3000)).toBe("newer");
+});
+
+describe.each<[string, Partial<RegionAgent>]>([
+  ["is stale", { staleSinceMs: 0 }],
+  ["is catching up", { isBehind: true }],
+  ["is in a minority", { isCutOff: true }],
+  ["has an earlier generation", { generation: 0 }],
+  ["has a later generation", { generation: 2 }],
+  ["is frozen", { state: "frozen" }],
+])("a peer that %s", (_, fault) => {
+  test("lends nothing", async () => {
+    for (const peer of [first, second]) Object.assign(peer, fault);
+    expect(await listedAfter(60_000)).toBe("old");
+  });
+
+  test("is left for a current one", async () => {
+    await fleet.clock.run(BORROWED_MS);
+    Object.assign(first, fault);
+    await fleet.clock.run(2000);
+    fleet.place("iad", "web", "newer");
+    expect(await listedAfter(100)).toBe("newer");
+    expect(second.sent.join()).toContain("newer");
+  });
+
+  test("does not replace the list of a lender that has stopped", async () => {
+    Object.assign(second, fault);
+    expect(await listedAfter(BORROWED_MS)).toBe("new");
+    first.state = "down";
+    fleet.place("iad", "web", "wrong");
+    expect(await listedAfter(60_000)).toBe("new");
+    expect(worker.subscribeAndRead("web", "endpoints").ageMs(fleet.clock.monotonicMs())).toBeGreaterThanOrEqual(60_000);
+  });
+});

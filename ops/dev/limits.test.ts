@@ -10,7 +10,7 @@ import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import { CREATE_ONLY_TEST_EVERY_MS } from "@patina/backup";
 import { defaultDatabaseLimits, EVENTS_MAX, schemaLimits } from "@patina/database";
-import { defaultBorderConfig, defaultSummaryConfig } from "@patina/border";
+import { defaultPublisherConfig, defaultSummaryConfig } from "@patina/publisher";
 import { logLimits } from "@patina/telemetry";
 import { defaultCatalogLimits, defaultViewConfig, defaultWatchConfig } from "@patina/view";
 import { defaultWatchLimits } from "@patina/view-io";
@@ -33,7 +33,7 @@ const LIMITS = {
   "Members per cluster, including dead ones": count(defaultMembershipConfig.membersMax),
   "Indexed apps per region": count(defaultSummaryConfig.appsMax),
   "Apps waiting for room in a full index": count(defaultSummaryConfig.overflowMax),
-  "Rows per round of an index audit, approximately": count(defaultBorderConfig.rowsPerRound),
+  "Rows per round of an index audit, approximately": count(defaultPublisherConfig.rowsPerRound),
   "Rows changed per transaction": count(defaultDatabaseLimits.transactionRowsMax),
   "Rows touched by a transaction's SQL": count(defaultDatabaseLimits.touchesMax),
   "Items per list in a request": count(LIST_ITEMS_MAX),

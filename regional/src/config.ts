@@ -4,7 +4,7 @@
  * appear in the manual's configuration reference.
  */
 import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
-import { defaultSummaryConfig } from "@patina/border";
+import { defaultSummaryConfig } from "@patina/publisher";
 import { z } from "zod";
 import * as features from "./features.js";
 

@@ -8,7 +8,7 @@ import { catalogOnDemand, type RegionalContext } from "@patina/features";
 import { everySeconds, type Stop } from "@patina/system";
 import { PeerFinder } from "./routers/region-finder.js";
 import { Routers } from "./routers/routers.js";
-import { PublisherDriver } from "./border/border-driver.js";
+import { PublisherDriver } from "./publisher/publisher-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
 import { appClasses } from "./machines/app-list.js";
@@ -117,7 +117,7 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
   });
   daemon.guardRestrictedWrites(async (rows, apps) => assertNamesFree(daemon.database.apps, lookups.view, rows, apps));
   const routeParts = { daemon, workers: workerTracking, appReader, endpointRules };
-  const { routes, handlers } = regionalRoutes({ ...routeParts, border: publisher, worker: lookups, routers });
+  const { routes, handlers } = regionalRoutes({ ...routeParts, publisher, worker: lookups, routers });
   const context = {
     daemon,
     routes,

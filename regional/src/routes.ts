@@ -7,19 +7,19 @@ import { API } from "@patina/contract";
 import { addEndpointsRoute, LINK_PATH, linkSocket, watchSocket } from "@patina/view-io";
 import { Hono } from "hono";
 import { appCount, appList } from "./machines/app-list.js";
-import type { PublisherDriver } from "./border/border-driver.js";
+import type { PublisherDriver } from "./publisher/publisher-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
 import { addWorkerRoutes } from "./workers/routes.js";
 import { addInstancesRoute, addPlacementRoute, type LookupParts } from "./lookup-routes.js";
-import { explainApp } from "./border/explain.js";
-import { addPublisherRoutes } from "./border/publisher-routes.js";
+import { explainApp } from "./publisher/explain.js";
+import { addPublisherRoutes } from "./publisher/publisher-routes.js";
 import { addCatalogRoute, addWatchRoute, newRegionStreams } from "./stream-routes.js";
 import { addWorkerReportRoute } from "./workers/worker-report.js";
 import { isListedWithoutContact, workerState } from "./workers/state-responses.js";
 
 export interface RegionalParts extends LookupParts {
   /** The publisher, which tells the routers which apps this region has. */
-  readonly border: PublisherDriver;
+  readonly publisher: PublisherDriver;
 }
 
 /** Returns the `routes`, and the `handlers` that bypass the HTTP framework: a fast path for lookups, and WebSockets. */

@@ -19,8 +19,8 @@ export function asFirstReleased(schemaSql: string): string {
   return schemaSql.replace(OWNER, "").replaceAll(LATER_COLUMNS, "");
 }
 
-/** The time limits of the publisher ("border"), which sends the region's apps to the routers. */
-export const BORDER = {
+/** The time limits of the publisher, which sends the region's apps to the routers. */
+export const PUBLISHER = {
   /** How long the publisher examines changed apps at a time, so that a flood of writes never blocks the thread. */
   sliceMs: 2,
   /** The same for a newly elected publisher. Its region sends nothing until it has examined every app. */

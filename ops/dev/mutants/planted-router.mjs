@@ -49,10 +49,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a worker forgets its learned routers during an outage of the global tier",
-    file: "packages/border/src/router-list.ts",
+    file: "packages/publisher/src/router-list.ts",
     from: "if (answers.size === 0) return { ...list, silent };",
     to: "",
-    test: "packages/border/src/router-list.test.ts",
+    test: "packages/publisher/src/router-list.test.ts",
   },
   {
     name: "a restart takes the machines of its worker away",
@@ -77,10 +77,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an app with a name that cannot be published is sent all the same",
-    file: "packages/border/src/border/pending-apps.ts",
+    file: "packages/publisher/src/publishing/pending-apps.ts",
     from: "nameProblem === undefined ? localClass : undefined",
     to: "localClass",
-    test: "regional/src/border/border.test.ts",
+    test: "regional/src/publisher/publisher.test.ts",
   },
   {
     name: "an agent with an unusual address hides its region",

@@ -1,10 +1,10 @@
-/** Planted bugs between a region's border and a router's answer. Seeds of the simulation of all tiers must catch them. */
-const SUMMARY = "packages/border/src";
+/** Planted bugs between a region's publisher and a router's answer. Seeds of the simulation of all tiers must catch them. */
+const SUMMARY = "packages/publisher/src";
 const ROUTER = "packages/placement/src";
 const STORE = "packages/database/src";
 const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.sized.cpu.slow.test.ts";
 const HISTORIES = "ops/sim/src/explore/tiers/histories.test.ts";
-const AUDIT = `${SUMMARY}/border/index-audit.test.ts`;
+const AUDIT = `${SUMMARY}/publishing/index-audit.test.ts`;
 
 export const PLANTED_TIERS = [
   {
@@ -36,60 +36,60 @@ export const PLANTED_TIERS = [
     test: HISTORIES,
   },
   {
-    name: "a border corrects no newer row while a member is dead",
-    file: `${SUMMARY}/border/quorum.ts`,
+    name: "a publisher corrects no newer row while a member is dead",
+    file: `${SUMMARY}/publishing/quorum.ts`,
     from: "isMajority(countSeen(voters, seen), voters.length)",
     to: "isMajority(countSeen(voters, seen), 2 * voters.length - 1)",
     test: HISTORIES,
   },
   {
     name: "the smaller part of a region removes apps that only the larger part has",
-    file: `${SUMMARY}/border/quorum.ts`,
+    file: `${SUMMARY}/publishing/quorum.ts`,
     from: "isMajority(countSeen(voters, seen), voters.length)",
     to: "isMajority(countSeen(voters, seen), 0)",
     test: AUDIT,
   },
   {
-    name: "a border with half of its region leaves out an app that runs there",
-    file: `${SUMMARY}/border/newer-rows.ts`,
+    name: "a publisher with half of its region leaves out an app that runs there",
+    file: `${SUMMARY}/publishing/newer-rows.ts`,
     from: "return understatesApp && hasWaited;",
     to: "return false;",
     test: AUDIT,
   },
   {
-    name: "a border takes its own earlier correction for newer data",
-    file: `${SUMMARY}/border/row-comparison.ts`,
+    name: "a publisher takes its own earlier correction for newer data",
+    file: `${SUMMARY}/publishing/row-comparison.ts`,
     from: "const CORRECTIONS_MAX = 64n;",
     to: "const CORRECTIONS_MAX = 0n;",
     test: HISTORIES,
   },
   {
     name: "a restored region leaves its rows in the generation that has ended",
-    file: `${SUMMARY}/border/row-comparison.ts`,
+    file: `${SUMMARY}/publishing/row-comparison.ts`,
     from: "isOutdated: predatesRestore",
     to: "isOutdated: false",
     test: HISTORIES,
   },
   {
     name: "an agent that stands in covers up the heartbeats of the agent that has recovered",
-    file: `${SUMMARY}/border/publisher-failover.ts`,
+    file: `${SUMMARY}/publishing/publisher-failover.ts`,
     from: "this.#isStandingIn && !this.#skippedLastHeartbeat",
     to: "false",
     test: HISTORIES,
   },
   {
-    name: "the brake lets a border that lost sight of its region withdraw everything",
+    name: "the brake lets a publisher that lost sight of its region withdraw everything",
     file: `${SUMMARY}/brake.ts`,
     from: "return total < withdrawFloor || total <= (advertised + alreadyRemoved) * withdrawFractionMax;",
     to: "return total < withdrawFloor || total <= advertised + alreadyRemoved;",
     test: FLEETS,
   },
   {
-    name: "a border that takes the rest of its region for dead publishes beside them",
-    file: `${SUMMARY}/border/election.ts`,
+    name: "a publisher that takes the rest of its region for dead publishes beside them",
+    file: `${SUMMARY}/publishing/election.ts`,
     from: "(isFirst && reachesHalf)",
     to: "isFirst",
-    test: `${SUMMARY}/border/publisher-failover.test.ts`,
+    test: `${SUMMARY}/publishing/publisher-failover.test.ts`,
   },
   {
     name: "an audit leaves ghosts alone",
@@ -100,7 +100,7 @@ export const PLANTED_TIERS = [
   },
   {
     name: "rows are not sent again after a failure",
-    file: `${SUMMARY}/border/outbox.ts`,
+    file: `${SUMMARY}/publishing/outbox.ts`,
     from: "this.#isRetrying = false;\n    return this.flush();",
     to: "return this.flush();",
     test: FLEETS,

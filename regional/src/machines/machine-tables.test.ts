@@ -36,7 +36,7 @@ function apply(database: ReplicatedDatabase, sql: string, ...ignored: string[]) 
   return plan;
 }
 
-test("a schema that gains nothing but the comment changes lists, classes and counts, and the border notices", () => {
+test("a schema that gains nothing but the comment changes lists, classes and counts, and the publisher notices", () => {
   const database = open();
   const rows = [
     { table: "vms", values: { id: "vm", app: "web", worker: "w" } },

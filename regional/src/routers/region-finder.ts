@@ -13,7 +13,7 @@ import { AppError, asAppError, isUpFor, Rng, usableApi } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type Roll, ROLL_CALL, Rolls } from "@patina/endpoints";
-import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/border";
+import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/publisher";
 import { newSeed, systemNow } from "@patina/system";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";

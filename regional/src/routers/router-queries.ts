@@ -5,7 +5,7 @@
 import { PatinaClient } from "@patina/api";
 import { isUpFor } from "@patina/base";
 import { API, type Route } from "@patina/contract";
-import type { RouterAnswers } from "@patina/border";
+import type { RouterAnswers } from "@patina/publisher";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
 

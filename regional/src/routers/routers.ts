@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { isUpFor, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { afterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
+import { afterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/publisher";
 import { BackgroundFile, everySecondsWithoutOverlap, newSeed, systemNow } from "@patina/system";
 import { askPeerForRouters, askRoutersForMembers } from "./router-queries.js";
 import { listAtStart, readSavedList } from "./saved-routers.js";

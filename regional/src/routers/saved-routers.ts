@@ -3,7 +3,7 @@
  * the URLs `configured` in `global.apis`, those `learned` from other agents, and as `silent` those that failed.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type RouterList, withRouters } from "@patina/border";
+import { type RouterList, withRouters } from "@patina/publisher";
 import { readJsonFile } from "@patina/system";
 import { z } from "zod";
 

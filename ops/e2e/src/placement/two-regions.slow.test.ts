@@ -119,7 +119,7 @@ describe("the placement of an app", () => {
     };
     await client("iad", 0).transact([insert("q1", "quiet"), insert("q2", "quiet")]);
     await until("the app is indexed", async () => (await resolve("quiet")).result === "found");
-    // Two borders may report one change to two global agents before these have replicated it.
+    // Two publishers may report one change to two global agents before these have replicated it.
     await untilConsistent(fleet);
     const before = await rowsWritten();
     for (let i = 0; i < 50; i++) {

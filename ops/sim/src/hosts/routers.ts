@@ -1,5 +1,5 @@
 /** The routers as a region's witnesses. What they conclude is production code; who publishes, and the requests themselves, are modelled. */
-import { OtherAgents } from "@patina/border";
+import { OtherAgents } from "@patina/publisher";
 import { type Roll, RollCall, Rolls } from "@patina/endpoints";
 import { Publishers } from "@patina/placement";
 import type { RouterReports } from "@patina/regional/hosts";

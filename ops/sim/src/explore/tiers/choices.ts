@@ -53,7 +53,7 @@ function agentSteps(world: TwoTiers, scope: TierScope, agent: Agent, i: number):
     ...[`stop ${i}`, `restart ${i}`, agent.isDeaf ? `hear ${i}` : `deafen ${i}`, `skew ${i}`],
     ...(isMember ? [`save ${i}`] : []),
     ...(agent.saved === undefined ? [] : [`back ${i}`]),
-    ...(agent.border?.isPublishing === true ? [`audit ${i}`] : []),
+    ...(agent.publisher?.isPublishing === true ? [`audit ${i}`] : []),
     ...(isMember && world.backup !== undefined ? [`restore ${i}`] : []),
   ];
 }

@@ -1,9 +1,9 @@
 /**
- * A global agent that borders publish to and routers run: the production admission and map on the model of the index table. It
+ * A global agent that publishers publish to and routers run: the production admission and map on the model of the index table. It
  * is copied with its world, so no function in it refers to another object.
  */
 import type { Now } from "@patina/base";
-import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
+import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/publisher";
 import { gradeOf, planResolve } from "@patina/placement";
 import {
   Admission,
@@ -109,7 +109,7 @@ function ribOf(table: IndexTable): Rib {
     switches: () => NOTHING_OFF,
     wallMs: () => 0,
     onQuarantined: ({ reason }) => {
-      throw new Error(`a border's row went into quarantine: ${reason}`);
+      throw new Error(`a publisher's row went into quarantine: ${reason}`);
     },
   });
 }

@@ -1,5 +1,5 @@
-/** Regions, borders and the index as the search explores them, and single histories for tests and `--replay`. */
-import { testBorderConfig } from "@patina/border";
+/** Regions, publishers and the index as the search explores them, and single histories for tests and `--replay`. */
+import { testPublisherConfig } from "@patina/publisher";
 import { defaultAdmissionConfig } from "@patina/router";
 import { deepCopy } from "../deep-copy.js";
 import type { Explorable } from "../search.js";
@@ -9,7 +9,7 @@ import { fingerprintOf } from "./state-text.js";
 import { heal, settle, takeStep } from "./steps.js";
 import { TwoTiers } from "./two-tiers.js";
 
-/** Before the first step, every agent and border has started, and the index agrees with the regions. */
+/** Before the first step, every agent and publisher has started, and the index agrees with the regions. */
 const START_MS = 10_000;
 
 export function exploredTiers(scope: TierScope): Explorable<TwoTiers> {
@@ -36,8 +36,8 @@ function begin({ regions = 1, agents, begin: steps }: TierScope): TwoTiers {
 
 function isShared(value: object): boolean {
   return (
-    value === testBorderConfig ||
-    value === testBorderConfig.summary ||
+    value === testPublisherConfig ||
+    value === testPublisherConfig.summary ||
     value === defaultAdmissionConfig ||
     Object.isFrozen(value)
   );
@@ -54,7 +54,7 @@ export function replayTiers(scope: TierScope, steps: readonly string[]): Replaye
   const world = begin(scope);
   const lines: string[] = [];
   const note = (step: string): void => {
-    const publishing = world.agents.flatMap(({ border }, i) => (border?.isPublishing === true ? [i] : []));
+    const publishing = world.agents.flatMap(({ publisher }, i) => (publisher?.isPublishing === true ? [i] : []));
     const rows = world.cores.map(({ index, table }) => {
       const shown = table
         .placements()

@@ -1,6 +1,6 @@
-/** One agent's copy of its region's machines, and what its border sees of the region. */
+/** One agent's copy of its region's machines, and what its publisher sees of the region. */
 import type { Hlc } from "@patina/base";
-import type { PlacementClass, RegionMember, RegionView } from "@patina/border";
+import type { PlacementClass, RegionMember, RegionView } from "@patina/publisher";
 
 export interface Machine {
   readonly id: string;

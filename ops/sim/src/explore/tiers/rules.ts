@@ -3,7 +3,7 @@
  * and the tiers had time to agree.
  */
 import { gradeOf } from "@patina/placement";
-import type { PlacementClass } from "@patina/border";
+import type { PlacementClass } from "@patina/publisher";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { SETTLED_AFTER_MS } from "../../tiers/checkers/truth.js";
 import type { Core } from "./core.js";
@@ -78,7 +78,7 @@ function truthOf(world: TwoTiers, region: string): ReadonlyMap<string, Placement
 export function disagreements(world: TwoTiers): string[] {
   return world.regions.flatMap((region) => {
     const truth = truthOf(world, region);
-    const publishing = world.membersOf(region).filter(({ border }) => border?.isPublishing === true).length;
+    const publishing = world.membersOf(region).filter(({ publisher }) => publisher?.isPublishing === true).length;
     return [
       ...(publishing === 1 ? [] : [`publishers: ${publishing} agents publish for ${region}`]),
       ...world.cores.flatMap((core) => differences(world, core, region, truth)),

@@ -1,6 +1,6 @@
 /** Performs the steps of a history between the tiers. A step is a short text, so that a history can be kept in a test. */
 import { must } from "@patina/base";
-import type { PlacementClass } from "@patina/border";
+import type { PlacementClass } from "@patina/publisher";
 import { disagreements, forgetRunning, watch } from "./rules.js";
 import type { Agent, Trap, TwoTiers } from "./two-tiers.js";
 
@@ -22,7 +22,7 @@ const SOON_MS = 50;
 const WATCH_EVERY_MS = 500;
 /** The index agrees with the regions this long after the last fault. */
 const AGREES_WITHIN_MS = 10_000;
-/** Every wait of a border is over by then, so tiers that agree have come to rest. */
+/** Every wait of a publisher is over by then, so tiers that agree have come to rest. */
 const RESTS_AFTER_MS = 5000;
 /** When an operator looks at held withdrawals, and confirms them. */
 const OPERATOR_EVERY_MS = 2500;
@@ -179,7 +179,7 @@ export function settle(world: TwoTiers): readonly string[] {
   let wrong: readonly string[] = [];
   for (let forMs = OPERATOR_EVERY_MS; forMs <= AGREES_WITHIN_MS; forMs += OPERATOR_EVERY_MS) {
     passWatching(world, OPERATOR_EVERY_MS);
-    const held = world.agents.filter(({ border }) => (border?.counts.held ?? 0) > 0);
+    const held = world.agents.filter(({ publisher }) => (publisher?.counts.held ?? 0) > 0);
     for (const agent of held) world.give(agent, { kind: "confirm-withdrawals" });
     wrong = disagreements(world);
     if (wrong.length === 0 && held.length === 0 && forMs >= RESTS_AFTER_MS) break;

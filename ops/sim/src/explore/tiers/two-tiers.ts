@@ -1,12 +1,12 @@
 /**
- * A few regions with their borders, and two global agents, in virtual time. Borders, admission and maps are the production
+ * A few regions with their publishers, and two global agents, in virtual time. Publishers, admission and maps are the production
  * classes. Everything waits in `due` as plain data, so that a world can be copied at any moment.
  *
- *   steps ─► machines ─► Border ─► request ─► Core ─► answer ─► Border
+ *   steps ─► machines ─► Publisher ─► request ─► Core ─► answer ─► Publisher
  *                                     └ a trap may hold, lose or repeat it
  */
 import { type Hlc, HlcClock, hlcFromMs, must, type Now, rendezvous, unreachable } from "@patina/base";
-import { Border, type BorderEffect, type BorderInput, testBorderConfig } from "@patina/border";
+import { Publisher, type PublisherEffect, type PublisherInput, testPublisherConfig } from "@patina/publisher";
 import { answerAudit } from "../../tiers/global/answer-audit.js";
 import type { IndexState } from "../../tiers/global/index-table.js";
 import { Core } from "./core.js";
@@ -24,9 +24,9 @@ const ALONE_AFTER_MS = 1500;
 const CLOCK_ERROR_MAX_MS = 60_000;
 const CORES = 2;
 
-type Asked = Extract<BorderEffect, { kind: "send" | "heartbeat" | "read-sums" | "read-index" | "read-standing" }>;
+type Asked = Extract<PublisherEffect, { kind: "send" | "heartbeat" | "read-sums" | "read-index" | "read-standing" }>;
 
-/** A message between a border and a global agent. `life` is that of the border's process. */
+/** A message between a publisher and a global agent. `life` is that of the publisher's process. */
 export interface Message {
   readonly kind: "request" | "answer";
   readonly agent: string;
@@ -36,12 +36,12 @@ export interface Message {
   readonly asked: Asked;
   readonly sentMs: number;
   /** Answers only; undefined for a refusal. */
-  readonly input?: BorderInput | "taken" | undefined;
+  readonly input?: PublisherInput | "taken" | undefined;
 }
 
 type Due =
   | Message
-  | { readonly kind: "timer"; readonly agent: string; readonly life: number; readonly input: BorderInput }
+  | { readonly kind: "timer"; readonly agent: string; readonly life: number; readonly input: PublisherInput }
   | { readonly kind: "late"; readonly agent: string; readonly life: number; readonly call: number }
   | { readonly kind: "compare"; readonly agent: string; readonly life: number }
   | { readonly kind: "join-cores" };
@@ -58,15 +58,15 @@ export interface Agent {
   readonly region: string;
   readonly generation: number;
   rows: MachineRows;
-  /** Undefined while the process is down, like `border`. */
+  /** Undefined while the process is down, like `publisher`. */
   view: ExploredView | undefined;
-  border: Border | undefined;
+  publisher: Publisher | undefined;
   clock: HlcClock;
   /** Numbers the processes, so that messages of an earlier one are dropped. */
   life: number;
   startedMs: number;
-  /** What each open call gives to the border if it fails. */
-  readonly failures: Map<number, BorderInput>;
+  /** What each open call gives to the publisher if it fails. */
+  readonly failures: Map<number, PublisherInput>;
   /** How far its wall clock is ahead. */
   aheadMs: number;
   /** Neither sends changes nor receives any. */
@@ -138,11 +138,11 @@ export class TwoTiers {
       rows,
       ...{
         view: undefined,
-        border: undefined,
+        publisher: undefined,
         clock: new HlcClock(),
         life: 0,
         startedMs: 0,
-        failures: new Map<number, BorderInput>(),
+        failures: new Map<number, PublisherInput>(),
       },
       ...{ aheadMs: 0, isDeaf: false, saved: undefined, standing: "member" },
     };
@@ -159,18 +159,18 @@ export class TwoTiers {
     agent.failures.clear();
     agent.clock = new HlcClock(rows.high);
     agent.view = view;
-    agent.border = new Border({ view, generation, globals: this.cores.length, config: testBorderConfig });
+    agent.publisher = new Publisher({ view, generation, globals: this.cores.length, config: testPublisherConfig });
     this.tellMembers(agent);
     this.give(agent, { kind: "start" });
     this.later(COMPARE_AFTER_MS, { kind: "compare", agent: name, life: agent.life });
   }
 
   stop(agent: Agent): void {
-    Object.assign(agent, { view: undefined, border: undefined, life: 0 });
+    Object.assign(agent, { view: undefined, publisher: undefined, life: 0 });
     this.tellMembers();
   }
 
-  /** Tells every agent which peers it sees. The border of `starting` does not run yet. */
+  /** Tells every agent which peers it sees. The publisher of `starting` does not run yet. */
   tellMembers(starting?: Agent): void {
     for (const agent of this.agents) {
       if (agent.view === undefined) continue;
@@ -219,10 +219,10 @@ export class TwoTiers {
     for (const core of this.cores) core.hasSynced = true;
   }
 
-  give(agent: Agent, input: BorderInput): void {
-    const { border, aheadMs } = agent;
-    if (border === undefined) return;
-    for (const effect of border.handle(input, this.now(aheadMs))) this.perform(agent, effect);
+  give(agent: Agent, input: PublisherInput): void {
+    const { publisher, aheadMs } = agent;
+    if (publisher === undefined) return;
+    for (const effect of publisher.handle(input, this.now(aheadMs))) this.perform(agent, effect);
   }
 
   later(afterMs: number, event: Due): void {
@@ -267,7 +267,7 @@ export class TwoTiers {
     if (apps.length > 0) this.give(agent, { kind: "touched", apps });
   }
 
-  private perform(agent: Agent, effect: BorderEffect): void {
+  private perform(agent: Agent, effect: PublisherEffect): void {
     const { name, life } = agent;
     switch (effect.kind) {
       case "wake":
@@ -381,7 +381,7 @@ function isBefore(a: Scheduled, b: Scheduled): boolean {
   return a.atMs !== b.atMs ? a.atMs < b.atMs : a.turn < b.turn;
 }
 
-function failureOf({ kind, to }: Asked): BorderInput {
+function failureOf({ kind, to }: Asked): PublisherInput {
   if (kind === "send") return { kind: "send-failed" };
   if (kind === "read-sums" || kind === "read-index") return { kind: "index-failed" };
   return { kind: kind === "heartbeat" ? "heartbeat-failed" : "standing-failed", to };

@@ -1,5 +1,5 @@
-/** T9: a border that loses sight of its region may remove only a few rows from the index. */
-import { testBorderConfig } from "@patina/border";
+/** T9: a publisher that loses sight of its region may remove only a few rows from the index. */
+import { testPublisherConfig } from "@patina/publisher";
 import type { RegionAgent } from "../region/region-agent.js";
 import type { RegionSite } from "../region/region-site.js";
 import type { TierWorld } from "../world/tier-world.js";
@@ -27,10 +27,10 @@ export class BrakeWatch {
   }
 
   check(): void {
-    const { withdrawFloor, withdrawFractionMax } = testBorderConfig.summary;
+    const { withdrawFloor, withdrawFractionMax } = testPublisherConfig.summary;
     for (const [agent, { region, apps }] of this.#blind) {
       const gone = apps.filter((app) => agent.detail.classOf(app) !== undefined && !this.#isIndexed(app, region.name));
-      // The brake's window may restart once while the border is blind.
+      // The brake's window may restart once while the publisher is blind.
       const most = 2 * Math.max(withdrawFloor - 1, Math.floor(apps.length * withdrawFractionMax));
       if (gone.length > most) {
         this.#world.findings.violated(

@@ -9,7 +9,7 @@
  *   T6  a settled app that the router knows is found, with its age, whatever is down     every resolution (tier-clients.ts)
  *   T7  queues and caches are bounded                                                    always
  *   T8  an invalid row stays out of the map, where its last good state stays             always; none is left: quiet
- *   T9  a border that lost sight of its region removes only a few rows                   always (brake-watch.ts)
+ *   T9  a publisher that lost sight of its region removes only a few rows                   always (brake-watch.ts)
  *   T10 machine updates that keep an app's class write no row of the index               quiet (run-tier-seed.ts)
  *   T11 a machine that moves between regions is never listed twice                       every resolution (tier-clients.ts)
  *   T12 the view of every router and worker lists exactly the started machines            quiet (view-watch.ts)
@@ -18,7 +18,7 @@
  *   T15 no list is complete without a region that a router's stale index lacks            while nothing else is wrong (stale-watch.ts)
  */
 import { compareStamps, type Stamp } from "@patina/base";
-import { testBorderConfig } from "@patina/border";
+import { testPublisherConfig } from "@patina/publisher";
 import type { GlobalAgent } from "../global/global-agent.js";
 import { idOf, type IndexTable } from "../global/index-table.js";
 import type { RegionSite } from "../region/region-site.js";
@@ -89,15 +89,15 @@ export class TierChecks {
 
   #checkBounds({ agents, name }: RegionSite): void {
     const { findings } = this.#world;
-    const { appsMax } = testBorderConfig.summary;
-    for (const { border, nodeId } of agents) {
-      if ((border?.counts.waiting ?? 0) > appsMax)
+    const { appsMax } = testPublisherConfig.summary;
+    for (const { publisher, nodeId } of agents) {
+      if ((publisher?.counts.waiting ?? 0) > appsMax)
         findings.violated("T7", `${nodeId} has more rows on their way than apps`);
-      if ((border?.unpublishable.size ?? 0) > 0)
+      if ((publisher?.unpublishable.size ?? 0) > 0)
         findings.tookPath("an app with a name that cannot be published was left out");
     }
-    if (agents.filter(({ border }) => border?.isPublishing === true).length > 1) {
-      findings.tookPath("two borders published at once");
+    if (agents.filter(({ publisher }) => publisher?.isPublishing === true).length > 1) {
+      findings.tookPath("two publishers published at once");
     }
     for (const { rib } of this.#world.globals.agents) {
       if ((rib?.fib.appCountIn(name) ?? 0) > 2 * appsMax)

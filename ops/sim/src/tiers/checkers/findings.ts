@@ -2,15 +2,15 @@
 
 /** To watch another path, add its name here and report it where it happens. */
 export const TIER_PATHS = [
-  "a border took over",
-  "two borders published at once",
+  "a publisher took over",
+  "two publishers published at once",
   "an audit found a row missing",
   "an audit found a ghost",
   "an audit read only some parts",
-  "a border kept no summary",
+  "a publisher kept no summary",
   "the brake held withdrawals",
   "an operator confirmed withdrawals",
-  "a border was told of a doubt",
+  "a publisher was told of a doubt",
   "a flap was waited out",
   "a row was put into quarantine",
   "the last good state of a row stayed in service",
@@ -28,11 +28,11 @@ export const TIER_PATHS = [
   "a worker answered as last known",
   "a stale worker took its region from a router",
   "a stale router found a region that its index lacks",
-  "an app was found while all whom borders publish to were down",
+  "an app was found while all whom publishers publish to were down",
   "the tier came back with nothing and was filled by its regions",
   "an app was handed over to another region",
   "a machine moved to another region",
-  "a change came late to a border",
+  "a change came late to a publisher",
   "an app with a name that cannot be published was left out",
 ] as const;
 

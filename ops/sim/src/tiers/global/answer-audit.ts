@@ -1,6 +1,6 @@
-/** Answers a border's audit from the production map and the model of the table, as a global agent's routes do. */
+/** Answers a publisher's audit from the production map and the model of the table, as a global agent's routes do. */
 import { amongParts, partOf } from "@patina/base";
-import type { AuditRequest, BorderInput, IndexedRow } from "@patina/border";
+import type { AuditRequest, PublisherInput, IndexedRow } from "@patina/publisher";
 import type { Rib } from "@patina/router";
 import type { IndexTable } from "./index-table.js";
 
@@ -9,7 +9,7 @@ export interface Audited {
   readonly table: IndexTable;
 }
 
-export function answerAudit({ rib, table }: Audited, region: string, asked: AuditRequest): BorderInput {
+export function answerAudit({ rib, table }: Audited, region: string, asked: AuditRequest): PublisherInput {
   if (asked.kind === "read-sums") {
     const sums = { rows: rib.fib.appCountIn(region), sums: rib.bucketChecksumsOf(region, asked.count) };
     return { kind: "sums", sums };

@@ -1,6 +1,6 @@
 /**
  * One agent of the simulated global tier: the production admission, map, quarantine and router on a model of the table. Agents
- * that borders publish to and routers run the same code.
+ * that publishers publish to and routers run the same code.
  */
 import { type ChangedRow, CURRENT_REPLICA, type Now, replicaStateOf, type RowWrite } from "@patina/base";
 import {
@@ -29,7 +29,7 @@ import { TIER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
 import { changedRowOf, type IndexState, IndexTable } from "./index-table.js";
 import { judgePublication, type Publication } from "./judge-publication.js";
 
-/** The production settings, but with shorter ages to match the borders' shorter times. */
+/** The production settings, but with shorter ages to match the publishers' shorter times. */
 export const TIER_ROUTER_CONFIG: RouterConfig = {
   ...defaultRouterConfig,
   freshMs: 3000,
@@ -44,7 +44,7 @@ export interface GlobalHost {
   /** The regions that may publish. */
   readonly regions: readonly string[];
   now(): Now;
-  /** Called after rows have changed. `isOwn` is true for rows from a border, and false for those from a peer. */
+  /** Called after rows have changed. `isOwn` is true for rows from a publisher, and false for those from a peer. */
   onTaken(states: readonly IndexState[], isOwn: boolean): void;
   onQuarantined(row: QuarantinedRow): void;
   onCorrection(correction: Correction): void;
@@ -140,7 +140,7 @@ export class GlobalAgent {
     this.table = new IndexTable(`global-${this.index}/${++this.#databases}`);
   }
 
-  /** Writes a border's rows, or returns why admission refused them. */
+  /** Writes a publisher's rows, or returns why admission refused them. */
   publish(what: Publication, rows: readonly PublishedRow[]): Refusal | undefined {
     const refusal = this.#judge(what, rows);
     if (refusal === undefined) this.#write(placementWrites(what.region, what.generation, rows));

@@ -1,9 +1,9 @@
 /**
- * The simulated global tier: the agents that borders publish to (the cores), then a router for each region. They send each
+ * The simulated global tier: the agents that publishers publish to (the cores), then a router for each region. They send each
  * other changed rows at once, and regularly compare all rows.
  */
 import { must, rendezvous } from "@patina/base";
-import type { AuditRequest, BorderInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
+import type { AuditRequest, PublisherInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/publisher";
 import { gradeOf } from "@patina/placement";
 import type { Refusal } from "@patina/router";
 import type { Connect, RegionPart } from "@patina/view";
@@ -24,7 +24,7 @@ const DOUBT_AFTER_MS = 100;
 export class GlobalSites {
   readonly agents: readonly GlobalAgent[];
   readonly #world: TierWorld;
-  /** Index rows that borders have changed. */
+  /** Index rows that publishers have changed. */
   placementsWritten = 0;
 
   constructor(world: TierWorld) {
@@ -117,7 +117,7 @@ export class GlobalSites {
       : undefined;
   }
 
-  audit(to: number, region: string, asked: AuditRequest): BorderInput | undefined {
+  audit(to: number, region: string, asked: AuditRequest): PublisherInput | undefined {
     const { rib, table } = this.agent(to);
     if (rib === undefined) return undefined;
     if (asked.kind === "read-index") {
@@ -145,7 +145,7 @@ export class GlobalSites {
     if (site === undefined || agent === undefined) return;
     this.#world.after(DOUBT_AFTER_MS, `global-${from} doubts`, () => {
       this.#world.send(this.site(from), site.site(agent), `${agent.nodeId} doubted`, () => {
-        if (agent.border?.isPublishing === true) this.#world.findings.tookPath("a border was told of a doubt");
+        if (agent.publisher?.isPublishing === true) this.#world.findings.tookPath("a publisher was told of a doubt");
         site.step(agent, { kind: "doubts", apps: [app] });
       });
     });

@@ -1,9 +1,9 @@
-/** Passes a border's message to the production admission, with what this global agent knows of the region. */
+/** Passes a publisher's message to the production admission, with what this global agent knows of the region. */
 import type { Hlc, Now } from "@patina/base";
 import { type Admission, lastHeartbeat, type Refusal, type Rib } from "@patina/router";
 import type { IndexTable } from "./index-table.js";
 
-/** One message of a border. `holder` is the region whose credential signed it. */
+/** One message of a publisher. `holder` is the region whose credential signed it. */
 export interface Publication {
   readonly holder: string;
   readonly region: string;

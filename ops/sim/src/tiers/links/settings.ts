@@ -1,4 +1,4 @@
-/** The production settings of links and views, with shorter times to match the borders', and with limits that a run reaches. */
+/** The production settings of links and views, with shorter times to match the publishers', and with limits that a run reaches. */
 import { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "@patina/view";
 
 export const TIER_LINK_CONFIG: LinkConfig = {

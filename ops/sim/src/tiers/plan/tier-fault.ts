@@ -12,13 +12,13 @@ export type TierFault =
       readonly disk: DiskFate;
       readonly forMs: number;
     }
-  /** All agents of a region are down, and its borders with them. */
+  /** All agents of a region are down, and its publishers with them. */
   | { readonly kind: "region-lost"; readonly region: number; readonly forMs: number }
   /** The region's agents reach only each other and their own router. */
   | { readonly kind: "region-cut"; readonly region: number; readonly forMs: number }
   /** One agent cannot reach the global tier; the others can. */
   | { readonly kind: "border-cut"; readonly region: number; readonly agent: number; readonly forMs: number }
-  /** The region splits into two sides, each with a border. */
+  /** The region splits into two sides, each with a publisher. */
   | { readonly kind: "region-split"; readonly region: number; readonly forMs: number }
   /** The publishing agent sees hardly any of its region's machines, and takes the others for gone. */
   | { readonly kind: "border-blind"; readonly region: number; readonly forMs: number }
@@ -41,7 +41,7 @@ export type TierFault =
       readonly stops: boolean;
       readonly forMs: number;
     }
-  /** All agents that borders publish to are down. The routers of the regions continue. */
+  /** All agents that publishers publish to are down. The routers of the regions continue. */
   | { readonly kind: "tier-lost"; readonly disk: DiskFate; readonly forMs: number }
   /** Every global agent and router loses the whole index. */
   | { readonly kind: "index-lost" }

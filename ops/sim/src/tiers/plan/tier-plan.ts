@@ -8,7 +8,7 @@ import type { TierFault, TimedTierFault } from "./tier-fault.js";
 export interface TierPlan {
   readonly regions: number;
   readonly agentsPerRegion: number;
-  /** Global agents that borders publish to. Each region also has a router. */
+  /** Global agents that publishers publish to. Each region also has a router. */
   readonly cores: number;
   readonly classes: readonly TierFaultClass[];
   readonly lossProbability: number;

@@ -1,4 +1,4 @@
-/** Compares the model of a region's data with the store and the shipped schema, as far as a border can see. */
+/** Compares the model of a region's data with the store and the shipped schema, as far as a publisher can see. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";

@@ -1,9 +1,9 @@
 /**
- * One agent of a simulated region: its copy of the data, the peers it hears from, and the production border that runs in it.
+ * One agent of a simulated region: its copy of the data, the peers it hears from, and the production publisher that runs in it.
  */
 import { CURRENT_REPLICA, type Hlc, HlcClock, replicaStateOf } from "@patina/base";
 import type { PlacementClass } from "@patina/placement";
-import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/border";
+import { Publisher, type RegionMember, type RegionView, testPublisherConfig } from "@patina/publisher";
 import { type AppReply, type Clock, Feed, type RegionPart, replicaStatus, type View } from "@patina/view";
 import { Detail } from "./detail.js";
 
@@ -28,7 +28,7 @@ export class RegionAgent implements RegionView {
   readonly #heardMs = new Map<number, number>();
   detail = new Detail();
   clock = new HlcClock();
-  border: Border | undefined;
+  publisher: Publisher | undefined;
   /** Counts the processes. Messages for an earlier process are dropped. */
   life = 0;
   hasSynced = false;
@@ -65,7 +65,7 @@ export class RegionAgent implements RegionView {
   }
 
   get isUp(): boolean {
-    return this.border !== undefined;
+    return this.publisher !== undefined;
   }
 
   get mayPublish(): boolean {
@@ -99,25 +99,25 @@ export class RegionAgent implements RegionView {
     );
   }
 
-  start(): Border {
+  start(): Publisher {
     this.#writtenMs.clear();
     this.life++;
     this.hasSynced = false;
     this.#heardMs.clear();
-    this.border = new Border({
+    this.publisher = new Publisher({
       view: this,
       generation: 1,
       globals: this.#options.globals,
-      config: testBorderConfig,
+      config: testPublisherConfig,
     });
-    return this.border;
+    return this.publisher;
   }
 
   stop(losesDisk: boolean): void {
     this.life++;
     this.feed?.close();
     [this.feed, this.view, this.#listeners] = [undefined, undefined, []];
-    this.border = undefined;
+    this.publisher = undefined;
     if (!losesDisk) return;
     this.detail = new Detail();
     this.clock = new HlcClock();

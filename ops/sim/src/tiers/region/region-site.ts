@@ -1,9 +1,9 @@
 /**
  * One simulated region. Changes spread among its agents as with gossip: late, with losses, and with repairs. Each agent's
- * border runs as in production.
+ * publisher runs as in production.
  */
 import { must, unreachable } from "@patina/base";
-import type { BorderEffect, BorderInput } from "@patina/border";
+import type { PublisherEffect, PublisherInput } from "@patina/publisher";
 import type { Publication } from "../global/judge-publication.js";
 import { processClock } from "../links/process-clock.js";
 import type { DiskFate } from "../plan/tier-fault.js";
@@ -43,7 +43,7 @@ export class RegionSite {
 
   /** The agent that publishes, if any. */
   get publishing(): RegionAgent | undefined {
-    return this.agents.find(({ border }) => border?.isPublishing === true);
+    return this.agents.find(({ publisher }) => publisher?.isPublishing === true);
   }
 
   site(agent: RegionAgent): Site {
@@ -97,13 +97,13 @@ export class RegionSite {
     for (const peer of this.agents) if (peer !== agent) this.#push(agent, peer, entry);
   }
 
-  step(agent: RegionAgent, input: BorderInput): void {
-    const { border } = agent;
-    if (border === undefined) return;
-    for (const effect of border.handle(input, this.#world.now(this.index))) this.#perform(agent, effect);
+  step(agent: RegionAgent, input: PublisherInput): void {
+    const { publisher } = agent;
+    if (publisher === undefined) return;
+    for (const effect of publisher.handle(input, this.#world.now(this.index))) this.#perform(agent, effect);
   }
 
-  #perform(agent: RegionAgent, effect: BorderEffect): void {
+  #perform(agent: RegionAgent, effect: PublisherEffect): void {
     const { globals, findings } = this.#world;
     const what: Publication = { holder: this.name, region: this.name, generation: 1 };
     const sentMs = this.#world.now(this.index).wallMs;
@@ -155,7 +155,7 @@ export class RegionSite {
         });
       }
       case "role":
-        if (effect.publishing) findings.tookPath("a border took over");
+        if (effect.publishing) findings.tookPath("a publisher took over");
         return;
       case "held":
         if (effect.apps > 0) findings.tookPath("the brake held withdrawals");
@@ -173,13 +173,13 @@ export class RegionSite {
     }
   }
 
-  /** Calls a global agent, given by its position in the region's order of preference, and passes the result to the border. */
+  /** Calls a global agent, given by its position in the region's order of preference, and passes the result to the publisher. */
   #ask<T>(
     agent: RegionAgent,
     to: number,
     label: string,
     serve: (global: number) => T | undefined,
-    inputOf: (answer: T | undefined) => BorderInput | undefined,
+    inputOf: (answer: T | undefined) => PublisherInput | undefined,
   ): void {
     const { globals } = this.#world;
     const { life } = agent;
@@ -230,7 +230,7 @@ export class RegionSite {
       agent.noteStale(agent.isDiskFull || isCutOff || lacks, ROUND_MS);
       agent.isUneven = this.up.some(({ staleMs }) => staleMs > 0);
       if (agent.hasRegionChanged()) this.step(agent, { kind: "region-changed" });
-      if (agent.border?.keepsSummary === false) this.#world.findings.tookPath("a border kept no summary");
+      if (agent.publisher?.keepsSummary === false) this.#world.findings.tookPath("a publisher kept no summary");
     }
     this.#world.after(ROUND_MS, `${this.name} round`, () => this.#round());
   }

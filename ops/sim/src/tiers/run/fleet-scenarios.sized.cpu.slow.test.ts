@@ -72,7 +72,7 @@ function apply(world: TierWorld, { region, machine, app, isUp }: TraceEvent): vo
   if (agent !== undefined) site.write(agent, { id: machine, app, state: isUp ? "started" : "destroyed" });
 }
 
-test("every known app resolves while the agents that borders publish to are gone for ten minutes, under load", () => {
+test("every known app resolves while the agents that publishers publish to are gone for ten minutes, under load", () => {
   const forMs = 600_000;
   const loss = { kind: "tier-lost", disk: "lost", forMs } as const;
   const plan = {
@@ -84,7 +84,7 @@ test("every known app resolves while the agents that borders publish to are gone
   };
   const { problems, paths } = runTierSeed(1, plan);
   expect(problems).toEqual([]); // T6 is this rule, and requires the age of each answer.
-  expect(paths).toContain("an app was found while all whom borders publish to were down");
+  expect(paths).toContain("an app was found while all whom publishers publish to were down");
 });
 
 test("the last region of a fleet starts from its disks and answers", () => {

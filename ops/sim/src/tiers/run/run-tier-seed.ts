@@ -86,7 +86,7 @@ function splitOnce(problem: string): [string, string] {
 function confirmWithdrawals(world: TierWorld): void {
   for (const region of world.regions) {
     for (const agent of region.agents) {
-      if ((agent.border?.counts.held ?? 0) === 0) continue;
+      if ((agent.publisher?.counts.held ?? 0) === 0) continue;
       world.findings.tookPath("an operator confirmed withdrawals");
       region.step(agent, { kind: "confirm-withdrawals" });
     }
@@ -97,7 +97,7 @@ function confirmWithdrawals(world: TierWorld): void {
 function updateQuietly(world: TierWorld, runFor: (forMs: number) => void): void {
   const sent = (): number => {
     return world.regions.reduce((sum, { agents }) => {
-      return sum + agents.reduce((all, { border }) => all + (border?.counts.published ?? 0), 0);
+      return sum + agents.reduce((all, { publisher }) => all + (publisher?.counts.published ?? 0), 0);
     }, world.globals.placementsWritten);
   };
   const before = sent();

@@ -147,7 +147,7 @@ export class TierClients {
     if (sources.has("kept")) findings.tookPath("an app was found in a kept answer");
     if (sources.size === 1 && sources.has("index")) findings.tookPath("an app was found in the index alone");
     if (result === "found" && globals.cores.every(({ isUp }) => !isUp)) {
-      findings.tookPath("an app was found while all whom borders publish to were down");
+      findings.tookPath("an app was found while all whom publishers publish to were down");
     }
   }
 }

@@ -13,10 +13,10 @@ import { cutFor, staleRouter, staleWorker } from "./stale-faults.js";
 import type { TierWorld } from "./tier-world.js";
 import type { Site } from "./fleet-network.js";
 
-/** A blind border sees one app in this many. */
+/** A blind publisher sees one app in this many. */
 const SEEN_OF = 8;
 const FLAP_EVERY_MS = 450;
-/** Names that no border may publish: with a control character, empty, and too long. */
+/** Names that no publisher may publish: with a control character, empty, and too long. */
 const BAD_NAMES = ["two\nlines", "", "x".repeat(APP_CHARS_MAX + 1)];
 
 export function injectTier(world: TierWorld, fault: TierFault): void {
@@ -131,7 +131,7 @@ function lag(
 ): void {
   if (agent === undefined) return;
   agent.lagMs = fault.byMs;
-  world.findings.tookPath("a change came late to a border");
+  world.findings.tookPath("a change came late to a publisher");
   world.after(fault.forMs, "keeps up again", () => (agent.lagMs = 0));
 }
 

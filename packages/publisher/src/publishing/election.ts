@@ -1,0 +1,78 @@
+/**
+ * Decides, for `Publisher`, whether this agent should publish its region's apps to the routers. There is no vote: every
+ * agent sorts the running members by rendezvous hash, and so computes the same order.
+ *
+ * - The first agent publishes if it can reach half of the region's members (`voters`), or if the fleet has no routers.
+ * - If there are routers, every other agent watches the publisher's heartbeats at a router, and so does a first agent
+ *   that reaches too few members. If the heartbeats stop, for example because the publisher's certificate has expired,
+ *   `PublisherFailover` lets a watching agent stand in.
+ */
+import { isUpFor, type Now, rendezvous } from "@patina/base";
+import type { PublisherConfig } from "./config.js";
+import type { PublisherFailover } from "./publisher-failover.js";
+import { seesHalf } from "./quorum.js";
+import type { RegionView } from "./region-view.js";
+
+interface Situation {
+  readonly isPublishing: boolean;
+  readonly hasRouters: boolean;
+  readonly appCount: number;
+}
+
+interface Decision {
+  readonly isElected: boolean;
+  /** The caller must ask a router for the region's last heartbeat. */
+  readonly isHeartbeatCheckDue: boolean;
+}
+
+export class Election {
+  readonly #view: RegionView;
+  readonly #config: PublisherConfig;
+  readonly #failover: PublisherFailover;
+  /** Whether the last decision chose this agent as the first in the order, rather than as a stand-in for another. */
+  #wasFirst = false;
+
+  constructor(view: RegionView, config: PublisherConfig, failover: PublisherFailover) {
+    this.#view = view;
+    this.#config = config;
+    this.#failover = failover;
+  }
+
+  decide({ isPublishing, hasRouters, appCount }: Situation, now: Now): Decision {
+    const runningNodes = this.#runningNodeIds();
+    // The key is hashed, and must never change: agents of different releases have to elect the same publisher.
+    const position = rendezvous("border", runningNodes).indexOf(this.#view.nodeId);
+    const isFirst = position === 0;
+    const reachesHalf = seesHalf(this.#view.voters(), new Set(runningNodes));
+    if (!hasRouters || (isFirst && reachesHalf)) {
+      this.#failover.reset();
+      this.#wasFirst = isFirst;
+      return { isElected: isFirst, isHeartbeatCheckDue: false };
+    }
+    // A new first agent must examine every app before it publishes, which is slow in a large region. To avoid a gap,
+    // `standInUntilReplaced` keeps the previous publisher going as a stand-in until the new one has sent a heartbeat.
+    const wasOvertaken = isPublishing && this.#wasFirst && reachesHalf;
+    const isLargeRegion = appCount >= this.#config.handOverFromApps;
+    if (wasOvertaken && isLargeRegion) this.#failover.standInUntilReplaced();
+    this.#wasFirst = false;
+    const isHeartbeatCheckDue = this.#failover.takeDueCheck(position, now);
+    const isStandingIn = this.#failover.shouldStandIn;
+    return { isElected: isStandingIn, isHeartbeatCheckDue };
+  }
+
+  /**
+   * Whether this agent is among the first `keepersMax` in the order, which keep the list of apps ready so that they can
+   * take over at once. Just after its start it has not heard from the others, so it assumes that all are running.
+   */
+  isAmongFirst(): boolean {
+    const { mayPublish, nodeId } = this.#view;
+    const expected = new Set([...this.#runningNodeIds(), ...(mayPublish ? [] : this.#view.voters())]);
+    return rendezvous("border", expected).indexOf(nodeId) < this.#config.keepersMax;
+  }
+
+  /** The node ids of this agent and of all running members. */
+  #runningNodeIds(): string[] {
+    const running = this.#view.members().filter(({ state }) => isUpFor("presence", state));
+    return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
+  }
+}

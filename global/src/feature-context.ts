@@ -5,11 +5,11 @@
  */
 import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import type { Hono } from "hono";
 import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { IndexLoader } from "./index/reloads.js";
-import type { RouterStateFiles } from "./index/rib-files.js";
+import type { IndexLoader } from "./index/index-loader.js";
+import type { RouterStateFiles } from "./index/memory-index-files.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 import { regionRequests } from "./regions/region-requests.js";
 
@@ -17,31 +17,37 @@ interface Parts {
   readonly daemon: Daemon;
   readonly routes: Hono;
   /** The index in memory: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   /** Holds the switches with which an operator turns features off. */
   readonly files: RouterStateFiles;
-  /** Knows whether the index has finished loading into memory. */
-  readonly reloads: IndexLoader;
-  /** Knows which regions may publish to the index. */
-  readonly borders: PublisherAuth;
+  readonly indexLoader: IndexLoader;
+  readonly publisherAuth: PublisherAuth;
   /** Has the connections to the regions (`router.links`), and the cache of their apps' instances (`router.view`). */
   readonly routerDriver: RouterDriver;
 }
 
-export function featureContext({ daemon, routes, rib, files, reloads, borders, routerDriver }: Parts): GlobalContext {
+export function featureContext({
+  daemon,
+  routes,
+  memoryIndex,
+  files,
+  indexLoader,
+  publisherAuth,
+  routerDriver,
+}: Parts): GlobalContext {
   const { config, router } = routerDriver;
   const distance = (region: string): number => router.links.find(region)?.rttMs ?? Number.MAX_VALUE;
   // All regions that have published or may publish, with the shortest round trip first.
   const regions = (): string[] =>
-    [...new Set([...rib.regions.keys(), ...borders.regions])].sort((a, b) => distance(a) - distance(b));
+    [...new Set([...memoryIndex.regions.keys(), ...publisherAuth.regions])].sort((a, b) => distance(a) - distance(b));
   return {
     daemon,
     routes,
-    rib,
+    memoryIndex,
     regions,
     endpointRules: config.endpointRules,
     agents: regionRequests(router.links),
-    index: reloads,
+    index: indexLoader,
     view: router.view,
     isSwitchedOff: (name) => files.switches.features.some((off) => off === name),
     onSwitched: (listener) => files.onSwitched(async () => listener()),
@@ -51,7 +57,9 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
       regions,
       // The index can rule a region out only once it is loaded and knows that region.
       mayHave: (region, app) =>
-        !reloads.isLoaded || !rib.regions.has(region) || rib.fib.lookup(app).some((route) => route.region === region),
+        !indexLoader.isLoaded ||
+        !memoryIndex.regions.has(region) ||
+        memoryIndex.fib.lookup(app).some((route) => route.region === region),
       onRegion: (listener) => router.links.onRegion(listener),
     }),
   };

@@ -10,15 +10,15 @@
  */
 import type { Daemon } from "@patina/daemon";
 import { defaultRouterConfig } from "@patina/placement";
-import { Rib, type RouterMap } from "@patina/router";
+import { MemoryIndex, type RouterMap } from "@patina/router";
 import { CleanupStack, systemNow } from "@patina/system";
 import { addViewMetrics, RouterMetrics } from "@patina/telemetry";
 import { Watches } from "@patina/view-io";
 import type { GlobalConfig } from "./config.js";
 import { IndexRows } from "./index/index-rows.js";
 import { PublisherAuth } from "./index/publisher-auth.js";
-import { IndexLoader } from "./index/reloads.js";
-import { RouterStateFiles } from "./index/rib-files.js";
+import { IndexLoader } from "./index/index-loader.js";
+import { RouterStateFiles } from "./index/memory-index-files.js";
 import { recordOwnName } from "./own-name.js";
 import { RouterDriver } from "./placement/router-driver.js";
 import { watchRegions } from "./region-watch.js";
@@ -32,7 +32,7 @@ import * as features from "./features.js";
 export class GlobalTier {
   readonly #closing = new CleanupStack();
   /** The loader of the in-memory index, which is kept here so that a failed start can cancel a running load. */
-  #reloads: IndexLoader | undefined;
+  #indexLoader: IndexLoader | undefined;
 
   private constructor() {}
 
@@ -46,7 +46,7 @@ export class GlobalTier {
       await tier.#start(daemon, config);
       return tier;
     } catch (thrown) {
-      tier.#reloads?.close(); // A running load of the index must stop before the daemon closes the database.
+      tier.#indexLoader?.close(); // A running load of the index must stop before the daemon closes the database.
       tier.#closing.add(() => daemon.stop());
       return tier.#closing.closeAllAndRethrow(thrown);
     }
@@ -67,7 +67,7 @@ export class GlobalTier {
     // Load the index now, and again whenever an operator changes a switch. A load runs in the background, in steps, so
     // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `IndexLoader`
     // makes the process exit if a load fails.
-    const { memoryIndex, files, reloads: indexLoader } = index;
+    const { memoryIndex, files, indexLoader } = index;
     indexLoader.reload().catch(() => undefined);
     files.onSwitched(() => indexLoader.reload());
 
@@ -89,7 +89,9 @@ export class GlobalTier {
     // `memoryIndex` passes each invalid row to `repairRequests`, which asks the row's region to correct the row. In
     // turn, `repairRequests` reads the region's URLs from `memoryIndex`. This cycle is safe, because neither callback
     // runs during construction.
-    const memoryIndex: Rib = openMemoryIndex(daemon, files, (wrongRow) => repairRequests.reportWrongRow(wrongRow));
+    const memoryIndex: MemoryIndex = openMemoryIndex(daemon, files, (wrongRow) =>
+      repairRequests.reportWrongRow(wrongRow),
+    );
     const repairRequests = new RepairRequests((region) => memoryIndex.regions.get(region)?.apis ?? [], daemon.log);
     this.#closing.add(() => repairRequests.close());
     const metrics = new RouterMetrics(daemon.metrics.registry, {
@@ -97,8 +99,8 @@ export class GlobalTier {
       quarantined: () => memoryIndex.quarantine.size,
     });
     const indexLoader = new IndexLoader(memoryIndex);
-    this.#reloads = indexLoader;
-    return { memoryIndex, files, reloads: indexLoader, repairRequests, metrics };
+    this.#indexLoader = indexLoader;
+    return { memoryIndex, files, indexLoader, repairRequests, metrics };
   }
 
   /** Starts `routerDriver`, which fetches and caches apps' instances, and `watches`, which streams them to clients. */
@@ -121,7 +123,7 @@ export class GlobalTier {
     });
     const { router } = routerDriver;
     this.#closing.add(() => router.close());
-    watchRegions(daemon, { rib: memoryIndex, borders: publisherAuth, metrics, routerDriver });
+    watchRegions(daemon, { memoryIndex, publisherAuth, metrics, routerDriver });
 
     const { view: cachedApps } = router;
     const isOff = (): boolean => isSwitchedOff(files, "watch");
@@ -138,8 +140,8 @@ function openMemoryIndex(
   daemon: Daemon,
   files: RouterStateFiles,
   reportToRegion: RepairRequests["reportWrongRow"],
-): Rib {
-  const memoryIndex = new Rib({
+): MemoryIndex {
+  const memoryIndex = new MemoryIndex({
     rows: new IndexRows(daemon.database),
     journal: files.journal,
     quarantine: files.quarantine,
@@ -184,7 +186,7 @@ function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Compon
 }
 
 /** Returns the in-memory index, together with flags that say whether it is complete and up to date. */
-function indexForLookup({ daemon, memoryIndex, reloads: indexLoader, publisherAuth }: Components): RouterMap {
+function indexForLookup({ daemon, memoryIndex, indexLoader, publisherAuth }: Components): RouterMap {
   const { fib, regions } = memoryIndex; // `fib` maps each app to its regions. `regions` has the last heartbeats.
   const isStale = !daemon.replica.may("trust-heartbeats");
   const complete = daemon.replica.may("report-empty") && indexLoader.isLoaded;

@@ -8,7 +8,7 @@
  */
 import type { Daemon } from "@patina/daemon";
 import { gradesOf, type RegionState } from "@patina/placement";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { PublisherAuth } from "./index/publisher-auth.js";
@@ -18,9 +18,9 @@ import { logReachabilityChanges, recordRegionOutages } from "./regions/outages.j
 
 interface RegionWatchOptions {
   /** Holds each region's last heartbeat. */
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   /** Knows which regions may publish. */
-  readonly borders: PublisherAuth;
+  readonly publisherAuth: PublisherAuth;
   readonly metrics: RouterMetrics;
   readonly routerDriver: RouterDriver;
 }
@@ -29,11 +29,14 @@ interface RegionWatchOptions {
 const REPORT_LOSS_AFTER_SECONDS = 10;
 
 /** Reports unreachable regions in metrics, findings and logs, and tells regions where the routers are. */
-export function watchRegions(daemon: Daemon, { rib, borders, metrics, routerDriver }: RegionWatchOptions): void {
+export function watchRegions(
+  daemon: Daemon,
+  { memoryIndex, publisherAuth, metrics, routerDriver }: RegionWatchOptions,
+): void {
   const { router } = routerDriver;
   // A region whose CA has been removed is no longer expected. Its row stays, but its missing heartbeats raise no alert.
   const expectedRegions = (): RegionState[] =>
-    [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
+    [...memoryIndex.regions.values()].filter(({ region }) => publisherAuth.mayPublish(region));
   metrics.addRegionsGauge(() => gradesOf(expectedRegions(), systemNow(), routerDriver.config));
   const lostRegions = (): string[] =>
     expectedRegions().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
@@ -42,8 +45,8 @@ export function watchRegions(daemon: Daemon, { rib, borders, metrics, routerDriv
   recordRegionOutages(daemon, router.links, lostRegions);
   // The next introduction is due when a heartbeat becomes overdue, so plan it anew when the CAs or heartbeats change.
   const planIntroductions = introduceRouters(daemon, expectedRegions);
-  borders.onCasReloaded(planIntroductions);
-  rib.followRegions(planIntroductions);
+  publisherAuth.onCasReloaded(planIntroductions);
+  memoryIndex.followRegions(planIntroductions);
 }
 
 /**

@@ -20,28 +20,26 @@ import { type Components, isSwitchedOff, type Lookups } from "./router-component
 
 /** Returns the arguments for `daemon.serve`: a context that contains the HTTP routes, and the server's options. */
 export function buildApi(components: Components, { routerDriver, watches }: Lookups) {
-  // `files` holds the switches with which an operator turns features off. `reloads` loads the index from the database.
-  const { daemon, memoryIndex, publisherAuth, files, reloads, metrics } = components;
-  // The route modules call the in-memory index `rib`, and the authentication of publishing regions `borders`.
-  const shared = { daemon, rib: memoryIndex, borders: publisherAuth };
+  const { daemon, memoryIndex, publisherAuth, files, indexLoader, metrics } = components;
+  const shared = { daemon, memoryIndex, publisherAuth };
   const routes = new Hono();
   addIndexRoutes(routes, { ...shared, metrics });
-  addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib: memoryIndex, reloads });
+  addAuditRoutes(routes, { index: new IndexRows(daemon.database), memoryIndex, indexLoader });
   addRevokedHostsRoute(routes, daemon);
   addRetireRoute(routes, shared);
   // Add the lookup routes. `routerDriver` fetches an app's instances from its regions, and caches the instances.
-  const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, reloads });
-  addMapRoutes(routes, { rib: memoryIndex, reloads, files }, daemon.events);
-  addQueryRoutes(routes, { rib: memoryIndex, router: routerDriver.router, isOff: () => isSwitchedOff(files, "query") });
+  const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, indexLoader });
+  addMapRoutes(routes, { memoryIndex, indexLoader, files }, daemon.events);
+  addQueryRoutes(routes, { memoryIndex, router: routerDriver.router, isOff: () => isSwitchedOff(files, "query") });
   serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
   return {
     // Optional features, such as DNS, reach the router's routes and components through this context.
-    context: featureContext({ ...shared, routes, files, reloads, routerDriver }),
+    context: featureContext({ ...shared, routes, files, indexLoader, routerDriver }),
     serveOptions: {
       sockets: webSocketRoutes(watches, routerDriver),
       direct: lookupFastPath, // Answers repeated lookups before they reach Hono.
       // The server calls this check to verify the signature of a region that publishes its apps.
-      checkSigned: publicationCheck({ borders: publisherAuth, metrics }),
+      checkSigned: publicationCheck({ publisherAuth, metrics }),
     },
   };
 }

@@ -4,22 +4,22 @@
  */
 import type { Daemon } from "@patina/daemon";
 import type { Feature } from "@patina/placement";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Watches } from "@patina/view-io";
 import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { IndexLoader } from "./index/reloads.js";
-import type { RouterStateFiles } from "./index/rib-files.js";
+import type { IndexLoader } from "./index/index-loader.js";
+import type { RouterStateFiles } from "./index/memory-index-files.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 import type { RepairRequests } from "./regions/repair-requests.js";
 
 export interface IndexComponents {
   /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
-  readonly memoryIndex: Rib;
+  readonly memoryIndex: MemoryIndex;
   /** Stores the invalid rows, and the "switches" with which an operator turns off features or parts of the index. */
   readonly files: RouterStateFiles;
   /** Fills `memoryIndex` from the database. */
-  readonly reloads: IndexLoader;
+  readonly indexLoader: IndexLoader;
   /** Asks a region to correct a wrong row. */
   readonly repairRequests: RepairRequests;
   readonly metrics: RouterMetrics;

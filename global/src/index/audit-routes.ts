@@ -9,20 +9,20 @@
  */
 import { serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
-import type { Rib, StoredPlacement } from "@patina/router";
+import type { MemoryIndex, StoredPlacement } from "@patina/router";
 import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { INDEX } from "../tier.js";
 import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.js";
 import type { IndexRows, WithdrawnRow } from "./index-rows.js";
-import type { IndexLoader } from "./reloads.js";
+import type { IndexLoader } from "./index-loader.js";
 
 export interface AuditParts {
   /** The index as it is stored in the database. */
   readonly index: IndexRows;
   /** The index in memory, which supplies the checksums and each region's number of apps. */
-  readonly rib: Rib;
-  readonly reloads: Pick<IndexLoader, "assertLoaded">;
+  readonly memoryIndex: MemoryIndex;
+  readonly indexLoader: Pick<IndexLoader, "assertLoaded">;
 }
 
 type IndexPage = GivenAnswer<typeof API.listPlacements>;
@@ -30,11 +30,11 @@ type IndexPage = GivenAnswer<typeof API.listPlacements>;
 /** The lowest rowid that fits into a cursor, which has at most 18 digits. */
 const BEFORE_ALL_ROWS = 1n - 10n ** 18n;
 
-export function addAuditRoutes(app: Hono, { index, rib: memoryIndex, reloads }: AuditParts): void {
+export function addAuditRoutes(app: Hono, { index, memoryIndex, indexLoader }: AuditParts): void {
   serve(app, API.sumPlacements, (c) => {
     const region = c.req.query("region") ?? "";
     const count = parsePartCount(c);
-    reloads.assertLoaded();
+    indexLoader.assertLoaded();
     const appCount = memoryIndex.fib.appCountIn(region);
     return { rows: appCount, sums: memoryIndex.bucketChecksumsOf(region, count) };
   });

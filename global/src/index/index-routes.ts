@@ -15,7 +15,7 @@ import {
   placementWrites,
   type Publication,
   type Refusal,
-  type Rib,
+  type MemoryIndex,
 } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
@@ -27,14 +27,14 @@ import type { PublisherAuth } from "./publisher-auth.js";
 export interface IndexParts {
   readonly daemon: Daemon;
   /** The router's in-memory copy of the index: each region's state (`regions`), and each app's regions (`fib`). */
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   /** Identifies a publisher by its request's signature. In plaintext mode, it returns undefined instead. */
-  readonly borders: PublisherAuth;
+  readonly publisherAuth: PublisherAuth;
   readonly metrics: RouterMetrics;
 }
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
-  const { daemon, metrics, borders: publisherAuth } = parts;
+  const { daemon, metrics, publisherAuth } = parts;
   const admission = new Admission(); // Decides whether a request is accepted.
   /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
@@ -92,11 +92,11 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
  * each region has its own share.
  */
 export function publicationCheck({
-  borders,
+  publisherAuth,
   metrics,
-}: Pick<IndexParts, "borders" | "metrics">): (c: Context) => Promise<string> {
+}: Pick<IndexParts, "publisherAuth" | "metrics">): (c: Context) => Promise<string> {
   return async (c) =>
-    countingRejections(metrics, async () => `region:${(await borders.authenticateHeaders(c))?.region ?? ""}`);
+    countingRejections(metrics, async () => `region:${(await publisherAuth.authenticateHeaders(c))?.region ?? ""}`);
 }
 
 async function countingRejections<T>(metrics: RouterMetrics, work: () => Promise<T>): Promise<T> {
@@ -116,7 +116,7 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
 
 /** Throws if the request's region, generation, number of rows or timestamps are not acceptable. */
 function assertAdmitted(
-  { daemon, rib: memoryIndex }: IndexParts,
+  { daemon, memoryIndex }: IndexParts,
   admission: Admission,
   signingRegion: string | undefined,
   publication: Publication,

@@ -7,7 +7,7 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import { decodeKey, encodeKey, type ReplicatedDatabase } from "@patina/database";
-import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/router";
+import type { PageEnd, PlacementsPage, MemoryIndexRows, StoredPlacement, StoredRegion } from "@patina/router";
 import { Slices } from "@patina/system";
 import { readPlacementsFast } from "./fast-placements.js";
 import { RegionNames } from "./region-names.js";
@@ -45,7 +45,7 @@ interface Bound {
   readonly params: readonly SqlValue[];
 }
 
-export class IndexRows implements RibRows {
+export class IndexRows implements MemoryIndexRows {
   readonly #database: ReplicatedDatabase;
   /** Millions of rows share a few region names, so each name is stored once. */
   readonly #regionNames = new RegionNames();

@@ -5,29 +5,29 @@
  */
 import { admittedRequestOf, bodyOf, type EventsPort, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import type { Hono } from "hono";
-import type { IndexLoader } from "./reloads.js";
-import type { RouterStateFiles } from "./rib-files.js";
+import type { IndexLoader } from "./index-loader.js";
+import type { RouterStateFiles } from "./memory-index-files.js";
 
 export interface MapParts {
   /** The map and its quarantine. */
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   /** Rebuilds the map from the database, which validates every row again. */
-  readonly reloads: IndexLoader;
+  readonly indexLoader: IndexLoader;
   /** Keeps the quarantine and the switches on disk. */
   readonly files: RouterStateFiles;
 }
 
-export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, auditLog: EventsPort): void {
-  serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(quarantinedRowJson) }));
+export function addMapRoutes(app: Hono, { memoryIndex, indexLoader, files }: MapParts, auditLog: EventsPort): void {
+  serve(app, API.listMapQuarantine, () => ({ rows: memoryIndex.quarantine.list().map(quarantinedRowJson) }));
   serve(app, API.retryMapQuarantine, async () => {
-    const before = rib.quarantine.size;
+    const before = memoryIndex.quarantine.size;
     // Suspects are rows that appear to have crashed the process. The reload tries them again too.
-    rib.quarantine.clearSuspects();
-    await reloads.reload();
+    memoryIndex.quarantine.clearSuspects();
+    await indexLoader.reload();
     files.saveQuarantineSoon();
-    const { size } = rib.quarantine;
+    const { size } = memoryIndex.quarantine;
     return { applied: Math.max(0, before - size), remaining: size }; // Others may have been quarantined meanwhile.
   });
   serve(app, API.getSwitches, () => files.switches);
@@ -44,7 +44,7 @@ export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, audit
 
 /** `lastGood` is the row's last valid value, which lookups keep using. */
 export function quarantinedRowJson(
-  row: ReturnType<Rib["quarantine"]["list"]>[number],
+  row: ReturnType<MemoryIndex["quarantine"]["list"]>[number],
 ): Answer<typeof API.listMapQuarantine>["rows"][number] {
   const { table, app, region, reason, origin, sinceMs, lastGood } = row;
   return {

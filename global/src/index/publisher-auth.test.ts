@@ -25,10 +25,12 @@ async function open(): Promise<Opened> {
     warn: () => undefined,
     info: () => undefined,
   } as unknown as Logger;
-  const borders = await PublisherAuth.open({ authorities: dir, isInsecure: false, isRevoked: () => false, log });
-  borders.close();
-  expect(borders.regions.every((region) => borders.mayPublish(region)) && !borders.mayPublish("syd")).toBe(true);
-  return { regions: borders.regions, errors, fault: borders.caFilesWarning };
+  const publisherAuth = await PublisherAuth.open({ authorities: dir, isInsecure: false, isRevoked: () => false, log });
+  publisherAuth.close();
+  expect(
+    publisherAuth.regions.every((region) => publisherAuth.mayPublish(region)) && !publisherAuth.mayPublish("syd"),
+  ).toBe(true);
+  return { regions: publisherAuth.regions, errors, fault: publisherAuth.caFilesWarning };
 }
 
 test("an unreadable file excludes only its region, and is reported", async () => {

@@ -12,16 +12,17 @@ import type { Hono } from "hono";
 import { IndexRows } from "./index-rows.js";
 import { type IndexParts, writeRows } from "./index-routes.js";
 
-export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexParts, "metrics">): void {
+export function addRetireRoute(app: Hono, { daemon, memoryIndex, publisherAuth }: Omit<IndexParts, "metrics">): void {
   serve(app, API.retireRegion, async (c) => {
     const region = c.req.param("region");
     const index = new IndexRows(daemon.database);
     const [heartbeat] = index.regions(region);
     if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
-    // `borders` authenticates the regions. With TLS, a region can publish only while the router has its CA, and is then
-    // in `borders.regions`. Without TLS, any region may publish, so its heartbeats must also have stopped.
-    const hasRecentHeartbeat = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
-    if (borders.regions.includes(region) || (borders.mayPublish(region) && hasRecentHeartbeat)) {
+    // With TLS, a region can publish only while the router has its CA, and is then
+    // in `publisherAuth.regions`. Without TLS, any region may publish, so its heartbeats must also have stopped.
+    const hasRecentHeartbeat =
+      gradeOf(memoryIndex.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
+    if (publisherAuth.regions.includes(region) || (publisherAuth.mayPublish(region) && hasRecentHeartbeat)) {
       throw new AppError("bad-request", `region ${region} may still publish`, {
         hint: "First stop its agents, and remove its CA from the routers: ops/guide/operate/regions.md#retiring-a-region.",
       });

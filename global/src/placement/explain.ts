@@ -13,7 +13,7 @@ import { hlcToMs, messageOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { gradeOf } from "@patina/placement";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import { systemNow } from "@patina/system";
 import { quarantinedRowJson } from "../index/map-routes.js";
 import { regionRequests } from "../regions/region-requests.js";
@@ -27,14 +27,14 @@ const ROWS = `SELECT region, class, _patina_epoch, _patina_hlc, _patina_version,
 export interface ExplainParts {
   readonly daemon: Daemon;
   /** The router's in-memory state: the regions' heartbeats, the map of apps to regions (`fib`) and the quarantine. */
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   readonly routerDriver: RouterDriver;
 }
 
 type Explanation = GivenAnswer<typeof API.explain>;
 
 export async function explainApp(parts: ExplainParts, app: string): Promise<Explanation> {
-  const { rib: memoryIndex, routerDriver } = parts;
+  const { memoryIndex, routerDriver } = parts;
   const regionNames = [...memoryIndex.regions.keys()].sort().slice(0, REGIONS_MAX);
   const [lookup, regions] = await Promise.all([
     routerDriver.resolve(app, {}),
@@ -44,7 +44,7 @@ export async function explainApp(parts: ExplainParts, app: string): Promise<Expl
   return { app, verdict, router: explainRouter(parts, app), regions };
 }
 
-function explainRouter({ daemon, rib: memoryIndex, routerDriver }: ExplainParts, app: string): Explanation["router"] {
+function explainRouter({ daemon, memoryIndex, routerDriver }: ExplainParts, app: string): Explanation["router"] {
   const { fib: regionsByApp, quarantine } = memoryIndex;
   const lookupPlanner = routerDriver.router.source;
   return {
@@ -77,7 +77,7 @@ function indexRows(daemon: Daemon, app: string): Explanation["router"]["index"] 
 
 /** Puts the freshness of a region's heartbeat and the health of its connection next to what the region `says`. */
 async function explainRegion(
-  { rib: memoryIndex, routerDriver }: ExplainParts,
+  { memoryIndex, routerDriver }: ExplainParts,
   app: string,
   region: string,
 ): Promise<Explanation["regions"][number]> {

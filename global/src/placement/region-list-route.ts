@@ -18,11 +18,11 @@ import type { ExplainParts } from "./explain.js";
 
 export interface RegionListParts extends ExplainParts {
   /** The regions whose CAs this router trusts. */
-  readonly borders: { readonly regions: readonly string[] };
+  readonly publisherAuth: { readonly regions: readonly string[] };
 }
 
 export function addRegionListRoute(routes: Hono, parts: RegionListParts): void {
-  const { daemon, rib: memoryIndex, routerDriver, borders: trusted } = parts;
+  const { daemon, memoryIndex, routerDriver, publisherAuth } = parts;
   const publishers = new Publishers();
   const rollCall = new RollCall(systemNow().monotonicMs);
 
@@ -40,7 +40,13 @@ export function addRegionListRoute(routes: Hono, parts: RegionListParts): void {
       const freshness = gradeOf(heartbeat, now, routerDriver.config);
       const connection = routerDriver.connectionHealthOf(region);
       const competition = publishers.of(region);
-      return { ...heartbeat, ...freshness, ...connection, ...competition, trusted: trusted.regions.includes(region) };
+      return {
+        ...heartbeat,
+        ...freshness,
+        ...connection,
+        ...competition,
+        trusted: publisherAuth.regions.includes(region),
+      };
     });
     const isRegionalAgent = isFromOtherCluster === true && cluster !== undefined && node !== undefined;
     // `answer` also adds the caller to the roll call.

@@ -11,26 +11,26 @@ import type { Hono } from "hono";
 import { explainApp } from "./explain.js";
 import { addPlacementRoute } from "./placement-route.js";
 import { addRegionListRoute, type RegionListParts } from "./region-list-route.js";
-import type { IndexLoader } from "../index/reloads.js";
+import type { IndexLoader } from "../index/index-loader.js";
 import { addAppList } from "../index/app-list.js";
 
 export interface RouterParts extends RegionListParts {
   /** Knows whether the router has finished loading its index into memory. */
-  readonly reloads: Pick<IndexLoader, "assertLoaded">;
+  readonly indexLoader: Pick<IndexLoader, "assertLoaded">;
 }
 
 /** Adds the routes, and returns the fast path that serves common lookups without the HTTP framework. */
 export function addRouterRoutes(routes: Hono, parts: RouterParts): DirectRoute {
-  const { daemon, routerDriver, reloads } = parts;
+  const { daemon, routerDriver, indexLoader } = parts;
   serve(routes, API.explain, async (c) => explainApp(parts, c.req.param("app")));
   addRegionListRoute(routes, parts);
 
   // This middleware runs before the handler of `addAppList`, so that a half-loaded index is never listed.
   serve(routes, API.listIndexedApps, async (c, next) => {
-    reloads.assertLoaded();
+    indexLoader.assertLoaded();
     return next().then(() => c.res);
   });
-  const { fib: regionsByApp } = parts.rib;
+  const { fib: regionsByApp } = parts.memoryIndex;
   addAppList(routes, regionsByApp);
 
   const { view: cachedApps } = routerDriver.router;

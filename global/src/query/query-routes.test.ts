@@ -24,7 +24,7 @@ beforeEach(async () => {
   fleet.regions.set("iad", { region: "iad", generation: 1, heartbeatMs: 0, apis, apps: 0 });
   app = new Hono();
   app.onError((thrown) => problemResponse(thrown));
-  addQueryRoutes(app, { rib: fleet, router: fleet.addRouter(), isOff: () => isOff });
+  addQueryRoutes(app, { memoryIndex: fleet, router: fleet.addRouter(), isOff: () => isOff });
 });
 
 afterEach(() => {

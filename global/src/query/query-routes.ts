@@ -10,7 +10,7 @@
 import { jsonBody, problemOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import type { Rib, Router } from "@patina/router";
+import type { MemoryIndex, Router } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { stream } from "hono/streaming";
@@ -18,7 +18,7 @@ import { fanOutQuery, type Target } from "./scatter.js";
 
 export interface QueryParts {
   /** The router's in-memory index, which lists the regions. */
-  readonly rib: Pick<Rib, "regions">;
+  readonly memoryIndex: Pick<MemoryIndex, "regions">;
   /** `links` has the connections to the regions, and `source` knows which regions run an app. */
   readonly router: Pick<Router, "links" | "source">;
   readonly isOff: () => boolean;
@@ -80,12 +80,12 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
 }
 
 /** Returns the regions that a scope selects. Throws `bad-request`, `region-unknown` or `app-absent`. */
-function targetsOf({ rib, router }: QueryParts, scope: string): Target[] {
+function targetsOf({ memoryIndex, router }: QueryParts, scope: string): Target[] {
   const toTarget = (region: string): Target => ({ region, link: router.links.getOrOpen(region) });
-  if (scope === "all") return [...rib.regions.keys()].sort().slice(0, REGIONS_MAX).map(toTarget);
+  if (scope === "all") return [...memoryIndex.regions.keys()].sort().slice(0, REGIONS_MAX).map(toTarget);
   const [, kind, name] = /^(region|app):(.+)$/.exec(scope) ?? [];
   if (kind === "region" && name !== undefined) {
-    if (rib.regions.has(name)) return [toTarget(name)];
+    if (memoryIndex.regions.has(name)) return [toTarget(name)];
     throw new AppError("region-unknown", `no region ${name} is known`, { hint: "GET /v1/regions lists them." });
   }
   if (kind === "app" && name !== undefined) {

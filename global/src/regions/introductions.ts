@@ -11,7 +11,7 @@ import { isUpFor, messageOf, Rng } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/placement";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import { everySeconds, newSeed, systemNow } from "@patina/system";
 
 const EVERY_MS = 5000;
@@ -67,7 +67,7 @@ export function introduceToExistingRegions(
   daemon: Daemon,
   workersByRegion: Readonly<Record<string, readonly string[]>>,
   permissions: { mayPublish(region: string): boolean },
-  index: Pick<Rib, "regions">,
+  index: Pick<MemoryIndex, "regions">,
 ): void {
   const regions = Object.entries(workersByRegion);
   if (regions.length === 0) return;

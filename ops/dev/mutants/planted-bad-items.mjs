@@ -51,6 +51,6 @@ export const PLANTED_BAD_ITEMS = [
     file: "global/src/index/saved-quarantine.ts",
     from: "    if (lost > 0)",
     to: "    if (lost > 0) return nothing;\n    if (lost > 0)",
-    test: "global/src/index/rib.slow.test.ts",
+    test: "global/src/index/memory-index.slow.test.ts",
   },
 ];

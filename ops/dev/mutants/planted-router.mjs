@@ -84,10 +84,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an agent with an unusual address hides its region",
-    file: "packages/router/src/rib/rows.ts",
+    file: "packages/router/src/memory-index/rows.ts",
     from: "if (listed.length > 0 && apis.length === 0)",
     to: "if (apis.length < listed.length)",
-    test: "packages/router/src/rib/rows.test.ts",
+    test: "packages/router/src/memory-index/rows.test.ts",
   },
   {
     name: "stopped machines hide the started one",

@@ -121,7 +121,7 @@ export const PLANTED_TIERS = [
   },
   {
     name: "a row stays in quarantine after it was put right",
-    file: "packages/router/src/rib/row-filter.ts",
+    file: "packages/router/src/memory-index/row-filter.ts",
     from: "this.#quarantine.release(checkedRow);\n      return",
     to: "return",
     test: FLEETS,

@@ -96,7 +96,7 @@ export class RestoreTurns {
   start(surroundings: Surroundings, restored: Restored | undefined): void {
     this.#surroundings = surroundings;
     const { generation } = this.#parts.database.cluster;
-    const { running = [], inTurns = false, keepLeased = false, atMs = 0 } = restored?.opened ?? {};
+    const { running = [], inTurns = false, keepLeased = false, atMs = 0 } = restored?.operatorRestore ?? {};
     const isRecent = (sinceMs: number): boolean => systemNow().wallMs - sinceMs < NOTE_VALID_MS;
     let note = this.#readNote();
     if (note !== undefined && note.generation > generation) return; // It has started without the store.

@@ -9,7 +9,7 @@ import type { Answer, Api } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { WorkerTraffic } from "@patina/health";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import type { Catalog, View } from "@patina/view";
 import type { Hono } from "hono";
 
@@ -89,7 +89,7 @@ export interface CatalogSource {
 
 export interface GlobalContext extends RegionalContext {
   /** The router's in-memory map of which regions run each app (its routing information base). */
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   /** Lists the regions, nearest first. */
   readonly regions: () => readonly string[];
   readonly agents: RegionRequests;

@@ -15,14 +15,14 @@ export {
 export type {
   PageEnd,
   PlacementsPage,
-  RibRows,
+  MemoryIndexRows,
   StoredPlacement,
   StoredRegion,
   ApplyJournal,
-} from "./rib/rib-options.js";
-export { Rib } from "./rib/rib.js";
-export { suspectsIn } from "./rib/row-state.js";
-export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
+} from "./memory-index/options.js";
+export { MemoryIndex } from "./memory-index/memory-index.js";
+export { suspectsIn } from "./memory-index/row-state.js";
+export { Quarantine, type QuarantinedRow } from "./memory-index/quarantine.js";
 export { RegionLinks, type RouterMap } from "./lookups/region-links.js";
 export type { CachedPlacement, Resolved } from "./lookups/resolver.js";
 export { type Router, startRouter } from "./lookups/router.js";

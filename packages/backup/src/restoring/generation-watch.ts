@@ -67,7 +67,7 @@ const CHECKS_PER_TICK_MAX = 30;
 const PROBE_TIMEOUT_MS = 10_000;
 const PROBE_PAUSE_MS = 1000;
 
-/** Stands in for a generation's record (`opened`) that is missing or damaged. */
+/** Stands in for a generation's record (`operatorRestore`) that is missing or damaged. */
 const MISSING_RECORD = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
 
 /** A restore's generation, operator, reason and time, or null if no restore is pending. */
@@ -108,17 +108,17 @@ export class GenerationWatch {
     return newerGeneration.generation;
   }
 
-  async #switchTo({ generation, opened }: CurrentGeneration): Promise<void> {
+  async #switchTo({ generation, operatorRestore }: CurrentGeneration): Promise<void> {
     const { objects, cluster, nodeDir, onSuperseded, onFailed } = this.#options;
     this.#switchingTo = generation;
-    const { by, reason } = opened ?? MISSING_RECORD;
+    const { by, reason } = operatorRestore ?? MISSING_RECORD;
     // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
     try {
       writeGenerationOverMarker(nodeDir);
     } catch (thrown) {
       onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
     }
-    const { running = [], inTurns = false, keepLeased = false, manifestId = null } = opened ?? {};
+    const { running = [], inTurns = false, keepLeased = false, manifestId = null } = operatorRestore ?? {};
     const download = async (): Promise<void> => {
       if (manifestId === null) return;
       await downloadAhead({ objects, chain: await readChain(objects, cluster.name, manifestId), dataDir: nodeDir });
@@ -179,8 +179,11 @@ export class GenerationWatch {
     const { objects, cluster, checkOwnership } = this.#options;
     const newerGeneration = await currentGenerationIfNewer(objects, cluster.name, cluster.generation);
     if (newerGeneration === undefined || (await checkOwnership()) === "foreign") return null;
-    const { by, reason } = newerGeneration.opened ?? MISSING_RECORD;
-    const at = newerGeneration.opened === undefined ? null : new Date(newerGeneration.opened.atMs).toISOString();
+    const { by, reason } = newerGeneration.operatorRestore ?? MISSING_RECORD;
+    const at =
+      newerGeneration.operatorRestore === undefined
+        ? null
+        : new Date(newerGeneration.operatorRestore.atMs).toISOString();
     return { generation: newerGeneration.generation, by, reason, at };
   }
 

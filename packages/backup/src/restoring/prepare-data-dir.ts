@@ -172,7 +172,7 @@ async function findGenerationToRestore(
     if (hasData) return undefined;
     throw foreignStoreError(objects, cluster);
   }
-  return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
+  return newerGeneration ?? { generation: FIRST_GENERATION, operatorRestore: undefined };
 }
 
 /**
@@ -192,7 +192,7 @@ async function seedGenerationIfStoreEmpty(start: StartOptions, objects: ObjectSt
 }
 
 /**
- * Returns the store's newest generation with its record (`opened`), or undefined unless it is newer than
+ * Returns the store's newest generation with its record (`operatorRestore`), or undefined unless it is newer than
  * `localGeneration`. Each record is stored twice, in case the original is lost.
  */
 async function findNewerGeneration(
@@ -211,7 +211,7 @@ async function findNewerGeneration(
   if (!isOriginalLost) return searchResult;
   try {
     const copy = await readNewestRecordOrCopy(objects, cluster);
-    return copy === undefined ? searchResult : { generation: copy.generation, opened: copy };
+    return copy === undefined ? searchResult : { generation: copy.generation, operatorRestore: copy };
   } catch (thrown) {
     if (isDamage(thrown)) return searchResult; // The copy is unusable too.
     throw thrown;
@@ -222,7 +222,7 @@ async function findNewerGeneration(
 function lacksRecord(searchResult: CurrentGeneration | undefined, recordNumber: number): boolean {
   if (searchResult === undefined) return true;
   if (searchResult.generation > recordNumber) return false; // A later generation makes the record irrelevant.
-  return searchResult.opened?.generation !== recordNumber;
+  return searchResult.operatorRestore?.generation !== recordNumber;
 }
 
 /** Returns the generation in which a node starts although it cannot read the store. */

@@ -48,7 +48,7 @@ export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "o
   readonly objects: ObjectStore;
   readonly branches: Branches;
   /** The record of an operator's restore, if any. The database gets the record's generation, not the checkpoint's. */
-  readonly opened?: GenerationRecord;
+  readonly operatorRestore?: GenerationRecord;
   /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
   readonly guard?: TrustedChainSearch;
   /**
@@ -58,14 +58,14 @@ export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "o
   readonly refused?: readonly string[];
   /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
   readonly fence?: Manifest | undefined;
-  /** The restore that began the generation. Unlike `opened`, it is also set if a later checkpoint is restored. */
+  /** The restore that began the generation. Unlike `operatorRestore`, it is also set if a later checkpoint is restored. */
   readonly began?: GenerationRecord | undefined;
   readonly onProgress?: OnProgress;
 }
 
 /** Replaces the data directory. Returns the new path of the old directory, if there was one. */
 export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<string | undefined> {
-  const { objects, nodeDir, branches, opened: operatorRestore, fence, say, onProgress } = options;
+  const { objects, nodeDir, branches, operatorRestore, fence, say, onProgress } = options;
   const [mainBranch] = branches;
   const newest = tipOf(mainBranch);
   const generation = operatorRestore?.generation ?? newest.generation;
@@ -90,7 +90,7 @@ export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<st
     ...(onProgress === undefined ? {} : { onProgress }),
   });
   if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
-  options.onRestored?.({ newest, opened: operatorRestore });
+  options.onRestored?.({ newest, operatorRestore });
   return quarantine;
 }
 
@@ -120,7 +120,7 @@ async function buildDatabase(
   image: string,
   deltas: readonly FetchedDelta[],
 ): Promise<void> {
-  const { objects, branches, opened: operatorRestore, guard: search, say } = chosen;
+  const { objects, branches, operatorRestore, guard: search, say } = chosen;
   applyAndVerifyChain(image, branches[0], deltas, operatorRestore);
   const temporaryRestore = { objects, prefix: `${image}.branch-` };
   await mergeBranches(image, branches, temporaryRestore, search);

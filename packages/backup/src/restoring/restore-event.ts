@@ -11,7 +11,7 @@ import type { EventStart } from "@patina/database";
 export interface Restored {
   readonly newest: Pick<Manifest, "id" | "takenAtMs">;
   /** The record of the operator's rollback. It is set only if `newest` is the checkpoint that the operator chose. */
-  readonly opened: GenerationRecord | undefined;
+  readonly operatorRestore: GenerationRecord | undefined;
 }
 
 /** The restore command and all agents derive the same event key, so one restore appears as one event. */
@@ -26,15 +26,15 @@ export function keyOfGeneration(generation: number): string {
  * earlier releases do not.
  */
 export function eventOfRestore(
-  { newest, opened }: Restored,
+  { newest, operatorRestore }: Restored,
   agent: string,
   fresh: Pick<EventStart, "key" | "atMs">,
 ): EventStart & { readonly detail: string } {
-  if (opened === undefined) {
+  if (operatorRestore === undefined) {
     const detail = `from ${newest.id}, taken ${new Date(newest.takenAtMs).toISOString()}`;
     return { ...fresh, action: "recover", subject: agent, by: "patina", detail };
   }
-  const { generation, atMs, by, reason } = opened;
+  const { generation, atMs, by, reason } = operatorRestore;
   const start = { key: keyOfGeneration(generation), atMs, action: "restore", subject: `to ${newest.id}`, by, reason };
   return { ...start, detail: `generation ${generation}` };
 }

@@ -60,14 +60,14 @@ export async function replaceOldGeneration(
   localGeneration: number,
 ): Promise<void> {
   const { cluster, nodeDir, say } = start;
-  const { generation, opened: restoreRecord } = current;
+  const { generation, operatorRestore } = current;
   say("this node's data belongs to a generation that has ended", {
     present: localGeneration,
     now: generation,
-    reason: restoreRecord?.reason ?? "",
+    reason: operatorRestore?.reason ?? "",
   });
   // A generation that began empty has nothing to compare the old data with.
-  const restorePointId = restoreRecord?.manifestId;
+  const restorePointId = operatorRestore?.manifestId;
   const restorePoint = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
   if ((await restoreGeneration(start, objects, current, restorePoint)) === "restored") return;
 
@@ -113,7 +113,7 @@ interface Restore {
 async function restoreGeneration(
   start: StartOptions,
   objects: ObjectStore,
-  { generation, opened: operatorRestore }: CurrentGeneration,
+  { generation, operatorRestore }: CurrentGeneration,
   fence?: Manifest,
 ): Promise<Outcome> {
   const nowMs = await objects.now();
@@ -169,7 +169,7 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
   await requireNoLoss(restore, []);
 
   if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
-  const options = { ...start, objects, opened: operatorRestore, fence, refused: trustedSearch.refusedIds };
+  const options = { ...start, objects, operatorRestore, fence, refused: trustedSearch.refusedIds };
   await rebuildFromInitialCheckpoint(options, operatorRestore.manifestId);
   return "restored";
 }
@@ -198,11 +198,11 @@ async function onlyTrusted({ start, objects, search, nowMs, operatorRestore }: R
  */
 function initialCheckpointFirst(
   branches: Branches,
-  opened: GenerationRecord | undefined,
-): Pick<RebuildDataDirOptions, "branches" | "opened"> {
-  const initial = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
-  if (opened === undefined || initial === undefined) return { branches };
-  return { branches: [initial, ...branches.filter((chain) => chain !== initial)], opened };
+  operatorRestore: GenerationRecord | undefined,
+): Pick<RebuildDataDirOptions, "branches" | "operatorRestore"> {
+  const initial = branches.find((chain) => tipOf(chain).id === operatorRestore?.manifestId);
+  if (operatorRestore === undefined || initial === undefined) return { branches };
+  return { branches: [initial, ...branches.filter((chain) => chain !== initial)], operatorRestore };
 }
 
 /**
@@ -218,7 +218,11 @@ async function rebuildFromInitialCheckpoint(
   if ((await objects.head(manifestKey(cluster, id))) === undefined)
     throwIfDataLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
   try {
-    await rebuildDataDir({ ...options, began: options.opened, branches: [await readChain(objects, cluster, id)] });
+    await rebuildDataDir({
+      ...options,
+      began: options.operatorRestore,
+      branches: [await readChain(objects, cluster, id)],
+    });
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
     throwIfDataLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);

@@ -91,13 +91,13 @@ test("a damaged record affects neither the members of its generation nor the nex
     hint: expect.stringContaining("open the next generation"),
   });
   await take(2, 30);
-  expect(await currentGenerationIfNewer(objects, "iad", 1)).toEqual({ generation: 2, opened: undefined });
+  expect(await currentGenerationIfNewer(objects, "iad", 1)).toEqual({ generation: 2, operatorRestore: undefined });
 });
 
 test("without any record, the checkpoints show the current generation", async () => {
   await take(3, 0);
   expect(await highestGenerationInUse(objects, "iad")).toBe(3);
-  expect(await currentGenerationIfNewer(objects, "iad", 1)).toEqual({ generation: 3, opened: undefined });
+  expect(await currentGenerationIfNewer(objects, "iad", 1)).toEqual({ generation: 3, operatorRestore: undefined });
   expect(await currentGenerationIfNewer(objects, "iad", 3)).toBeUndefined();
 });
 

@@ -23,7 +23,7 @@ const KEYS_PER_LISTING = 10;
 export interface CurrentGeneration {
   readonly generation: number;
   /** The generation's record, which names its initial checkpoint. Undefined if the record is lost. */
-  readonly opened: GenerationRecord | undefined;
+  readonly operatorRestore: GenerationRecord | undefined;
 }
 
 /**
@@ -69,19 +69,19 @@ export async function currentGenerationIfNewer(
   // 2. A key could belong to a stray or forged object, so the generation needs proof. A readable record is proof.
   if (generation === highestRecorded) {
     const record = await latestRecordUnlessDamaged(objects, cluster);
-    if (record !== undefined) return { generation, opened: record };
+    if (record !== undefined) return { generation, operatorRestore: record };
   }
 
   // 3. The record is lost or damaged. A readable checkpoint of this generation or a later generation is proof too.
   const newestCheckpoint = (await listCheckpoints(objects, cluster, { generation })).at(-1);
   if (newestCheckpoint !== undefined) {
     const manifest = await readManifest(objects, cluster, newestCheckpoint.id);
-    return { generation: manifest.generation, opened: undefined };
+    return { generation: manifest.generation, operatorRestore: undefined };
   }
 
   // 4. There is no proof. Step 2 suppressed the damaged record's error, so read the record again to throw that error.
   const latestRecord = await readLatestRecord(objects, cluster);
-  return { generation: highestRecorded, opened: latestRecord };
+  return { generation: highestRecorded, operatorRestore: latestRecord };
 }
 
 async function latestRecordUnlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {

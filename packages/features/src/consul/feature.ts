@@ -44,7 +44,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
       return relayTo(await getApi(), context.routers);
     });
     serve(context.routes, API.relayConsul, async (c) => {
-      const isRouter = "rib" in context; // Only a router has a `rib`, its index of apps.
+      const isRouter = "memoryIndex" in context;
       // A worker already has its region's machines. A router would have to fetch the machines of every region, so a
       // router answers only if its operator has opted in.
       if (isRouter && config.consul === undefined)

@@ -1,24 +1,23 @@
-/**
- * Supplies the dashboard and `patina status` with what a router (a global index server) knows about the fleet. `rib` is
- * the router's in-memory index: `rib.regions` has each region's last heartbeat, and `rib.fib` maps each app to its
- * regions. `ownOverview` reports on the cluster of routers itself.
- */
+/** Supplies the dashboard and `patina status` with what a router knows about the fleet. */
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { GlobalContext } from "../context.js";
 import type { FleetSource } from "./fleet-source.js";
 import type { Overview } from "./overview.js";
 
-export function routerSource({ rib, regions, agents, index }: GlobalContext, ownOverview: Overview): FleetSource {
+export function routerSource(
+  { memoryIndex, regions, agents, index }: GlobalContext,
+  ownOverview: Overview,
+): FleetSource {
   return {
     regions,
     agents,
     index,
-    map: rib.fib,
+    map: memoryIndex.fib,
     // The regions whose apps are in `map`.
-    indexedRegions: () => regions().filter((region) => rib.regions.has(region)),
+    indexedRegions: () => regions().filter((region) => memoryIndex.regions.has(region)),
     knownStateOf(region) {
-      const state = rib.regions.get(region);
+      const state = memoryIndex.regions.get(region);
       const { generation = 0, location = null } = state ?? {};
       // The grade is `fresh`, `stale` or `expired`, according to the heartbeat's age.
       const { grade, ageMs } = gradeOf(state, systemNow(), defaultRouterConfig);

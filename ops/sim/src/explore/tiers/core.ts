@@ -12,7 +12,7 @@ import {
   placementWrites,
   Quarantine,
   type Refusal,
-  Rib,
+  MemoryIndex,
 } from "@patina/router";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.js";
@@ -23,7 +23,7 @@ const NOTHING_OFF = { tables: [], origins: [], features: [] };
 export class Core {
   readonly index: number;
   table: IndexTable;
-  rib: Rib;
+  memoryIndex: MemoryIndex;
   admission = new Admission(defaultAdmissionConfig);
   /** True once it has compared its rows with its peer, since an empty map means nothing before that. */
   hasSynced = false;
@@ -34,7 +34,7 @@ export class Core {
   constructor(index: number) {
     this.index = index;
     this.table = new IndexTable(`core-${index}/0`);
-    this.rib = ribOf(this.table);
+    this.memoryIndex = memoryIndexOf(this.table);
   }
 
   /** Starts the process again, with its rows or without. */
@@ -45,8 +45,8 @@ export class Core {
     }
     this.hasSynced = false;
     this.admission = new Admission(defaultAdmissionConfig);
-    this.rib = ribOf(this.table);
-    this.rib.reload();
+    this.memoryIndex = memoryIndexOf(this.table);
+    this.memoryIndex.reload();
   }
 
   /** Returns the changed rows, or why the message is refused. */
@@ -72,14 +72,19 @@ export class Core {
 
   /** As `GlobalClient.readStanding`: a heartbeat of an earlier generation is none. */
   standingOf(region: string, generation: number, now: Now): PublishedHeartbeat | undefined {
-    const known = this.rib.regions.get(region);
+    const known = this.memoryIndex.regions.get(region);
     if (known === undefined || known.generation < generation) return undefined;
     return { ageMs: gradeOf(known, now, TIER_ROUTER_CONFIG).ageMs, by: known.apis[0] ?? "" };
   }
 
   /** True if this router would say that the app runs nowhere, without asking any region. */
   deniesUnasked(app: string, regions: readonly string[], now: Now): boolean {
-    const view = { fib: this.rib.fib, regions: this.rib.regions, complete: this.hasSynced, expected: regions };
+    const view = {
+      fib: this.memoryIndex.fib,
+      regions: this.memoryIndex.regions,
+      complete: this.hasSynced,
+      expected: regions,
+    };
     const { asks, fallback, unasked, unverified, missing, complete } = planResolve(
       view,
       app,
@@ -97,12 +102,12 @@ export class Core {
   }
 
   private onChanged(states: readonly IndexState[]): void {
-    if (states.length > 0) this.rib.onChanged(states.map(changedRowOf));
+    if (states.length > 0) this.memoryIndex.onChanged(states.map(changedRowOf));
   }
 }
 
-function ribOf(table: IndexTable): Rib {
-  return new Rib({
+function memoryIndexOf(table: IndexTable): MemoryIndex {
+  return new MemoryIndex({
     rows: table,
     journal: { interrupted: [], during: (_states, take) => take() },
     quarantine: new Quarantine(),

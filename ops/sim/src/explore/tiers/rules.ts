@@ -43,7 +43,7 @@ function watchCore(
 ): void {
   const place = `${region}/${app}`;
   const { known, index } = core;
-  if (core.rib.fib.lookup(app).some((route) => route.region === region)) {
+  if (core.memoryIndex.fib.lookup(app).some((route) => route.region === region)) {
     if (forMs >= PUBLISHED_AFTER_MS) known.add(place);
     return;
   }
@@ -88,7 +88,7 @@ export function disagreements(world: TwoTiers): string[] {
 
 function differences(
   world: TwoTiers,
-  { index, rib, table }: Core,
+  { index, memoryIndex, table }: Core,
   region: string,
   truth: ReadonlyMap<string, PlacementClass>,
 ): string[] {
@@ -99,7 +99,7 @@ function differences(
       .map((row) => [String(row.app), row.class]),
   );
   const where = `of ${region} at router ${index}`;
-  const state = rib.regions.get(region);
+  const state = memoryIndex.regions.get(region);
   const { grade } = gradeOf(state, world.now(), TIER_ROUTER_CONFIG);
   return [
     ...[...rows.keys()].filter((app) => !truth.has(app)).map((app) => `ghost: ${app} ${where}`),
@@ -109,7 +109,7 @@ function differences(
       return row === undefined || row === cls ? [] : [`class: ${app} ${where} is ${String(row)}, not ${cls}`];
     }),
     ...[...rows].flatMap(([app, cls]) => {
-      return rib.fib.lookup(app).some((route) => route.region === region && route.class === cls)
+      return memoryIndex.fib.lookup(app).some((route) => route.region === region && route.class === cls)
         ? []
         : [`map: ${app} ${where}`];
     }),

@@ -357,7 +357,7 @@ export class TwoTiers {
     const now = this.now();
     const what = { holder: region, region, generation };
     if (asked.kind === "read-sums" || asked.kind === "read-index")
-      return answerAudit({ rib: core.rib, table: core.table }, region, asked);
+      return answerAudit({ memoryIndex: core.memoryIndex, table: core.table }, region, asked);
     if (asked.kind === "read-standing") return { kind: "standing", standing: core.standingOf(region, generation, now) };
     if (Math.abs(sentMs - now.wallMs) > CLOCK_ERROR_MAX_MS) return undefined; // The signature is too old or too new.
     const outcome =

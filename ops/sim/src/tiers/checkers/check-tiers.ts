@@ -64,14 +64,14 @@ export class TierChecks {
     }
   }
 
-  #checkMap({ index, table, rib }: GlobalAgent): void {
-    if (rib === undefined) return;
+  #checkMap({ index, table, memoryIndex }: GlobalAgent): void {
+    if (memoryIndex === undefined) return;
     const { findings } = this.#world;
-    const aside = new Map(rib.quarantine.list().map((row) => [`${row.app}/${row.region}`, row]));
+    const aside = new Map(memoryIndex.quarantine.list().map((row) => [`${row.app}/${row.region}`, row]));
     for (const { app, region, class: cls } of table.placements()) {
       if (app === "forged") findings.violated("T4", `global agent ${index} has a row that its region never wrote`);
       const row = aside.get(`${String(app)}/${String(region)}`);
-      const route = rib.fib.lookup(String(app)).find((each) => each.region === region);
+      const route = memoryIndex.fib.lookup(String(app)).find((each) => each.region === region);
       const lastGood = row?.lastGood as { readonly class?: string } | undefined;
       if (row !== undefined && lastGood !== undefined)
         findings.tookPath("the last good state of a row stayed in service");
@@ -84,7 +84,8 @@ export class TierChecks {
         );
       }
     }
-    if (rib.quarantine.size > QUARANTINED_MAX) findings.violated("T7", `${rib.quarantine.size} rows are in quarantine`);
+    if (memoryIndex.quarantine.size > QUARANTINED_MAX)
+      findings.violated("T7", `${memoryIndex.quarantine.size} rows are in quarantine`);
   }
 
   #checkBounds({ agents, name }: RegionSite): void {
@@ -99,8 +100,8 @@ export class TierChecks {
     if (agents.filter(({ publisher }) => publisher?.isPublishing === true).length > 1) {
       findings.tookPath("two publishers published at once");
     }
-    for (const { rib } of this.#world.globals.agents) {
-      if ((rib?.fib.appCountIn(name) ?? 0) > 2 * appsMax)
+    for (const { memoryIndex } of this.#world.globals.agents) {
+      if ((memoryIndex?.fib.appCountIn(name) ?? 0) > 2 * appsMax)
         findings.violated("T7", `the index has too many rows of ${name}`);
     }
   }
@@ -118,12 +119,12 @@ export function checkTiersQuiet(world: TierWorld): string[] {
 function differences(
   region: RegionSite,
   summary: ReadonlyMap<string, string>,
-  { index, table, rib }: GlobalAgent,
+  { index, table, memoryIndex }: GlobalAgent,
 ): string[] {
   const rows = table.placements().filter((row) => row.region === region.name);
   const indexed = new Map(rows.map(({ app, class: cls }) => [String(app), String(cls)]));
   const ghosts = [...indexed.keys()].filter((app) => !summary.has(app));
-  const inDoubt = rib?.quarantine.list().filter((row) => row.region === region.name).length ?? 0;
+  const inDoubt = memoryIndex?.quarantine.list().filter((row) => row.region === region.name).length ?? 0;
   return [
     ...(ghosts.length > 0
       ? [`T2: global agent ${index} has ${ghosts.join(", ")} in ${region.name}, which has none`]

@@ -1,17 +1,17 @@
 /** Answers a publisher's audit from the production map and the model of the table, as a global agent's routes do. */
 import { amongParts, partOf } from "@patina/base";
 import type { AuditRequest, PublisherInput, IndexedRow } from "@patina/publisher";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import type { IndexTable } from "./index-table.js";
 
 export interface Audited {
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   readonly table: IndexTable;
 }
 
-export function answerAudit({ rib, table }: Audited, region: string, asked: AuditRequest): PublisherInput {
+export function answerAudit({ memoryIndex, table }: Audited, region: string, asked: AuditRequest): PublisherInput {
   if (asked.kind === "read-sums") {
-    const sums = { rows: rib.fib.appCountIn(region), sums: rib.bucketChecksumsOf(region, asked.count) };
+    const sums = { rows: memoryIndex.fib.appCountIn(region), sums: memoryIndex.bucketChecksumsOf(region, asked.count) };
     return { kind: "sums", sums };
   }
   const isWanted = amongParts(asked.parts);

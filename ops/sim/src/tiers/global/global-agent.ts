@@ -20,7 +20,7 @@ import {
   type QuarantinedRow,
   type Refusal,
   type RegionHeartbeat,
-  Rib,
+  MemoryIndex,
   type Router,
   startRouter,
 } from "@patina/router";
@@ -57,7 +57,7 @@ export class GlobalAgent {
   readonly #host: GlobalHost;
   table: IndexTable;
   /** The state of the running process. Everything else is on disk. */
-  #running: { readonly rib: Rib; readonly admission: Admission; readonly router: Router } | undefined;
+  #running: { readonly memoryIndex: MemoryIndex; readonly admission: Admission; readonly router: Router } | undefined;
   #quarantined: readonly QuarantinedRow[] = [];
   #startedMs = 0;
   #hasCompared = false;
@@ -81,8 +81,8 @@ export class GlobalAgent {
     return this.#running !== undefined;
   }
 
-  get rib(): Rib | undefined {
-    return this.#running?.rib;
+  get memoryIndex(): MemoryIndex | undefined {
+    return this.#running?.memoryIndex;
   }
 
   get router(): Router | undefined {
@@ -98,7 +98,7 @@ export class GlobalAgent {
     this.#startedMs = this.#host.now().monotonicMs;
     this.#hasCompared = false;
     const quarantine = new Quarantine(this.#quarantined);
-    const rib = new Rib({
+    const memoryIndex = new MemoryIndex({
       rows: this.table,
       journal: { interrupted: [], during: (_states, take) => take() },
       quarantine,
@@ -116,8 +116,8 @@ export class GlobalAgent {
       linkConfig: TIER_LINK_CONFIG,
       viewConfig: TIER_VIEW_CONFIG,
       map: () => ({
-        fib: rib.fib,
-        regions: rib.regions,
+        fib: memoryIndex.fib,
+        regions: memoryIndex.regions,
         complete: this.#replica.may("report-empty"),
         expected: this.#host.regions,
         isStale: !this.#replica.may("trust-heartbeats"),
@@ -125,14 +125,14 @@ export class GlobalAgent {
       switches: () => NOTHING_OFF,
       onCorrection: (correction) => this.#host.onCorrection(correction),
     });
-    rib.follow((app) => router.source.onIndexEntriesChanged(app));
-    this.#running = { rib, admission: new Admission(ADMISSION_CONFIG), router };
-    rib.reload();
+    memoryIndex.follow((app) => router.source.onIndexEntriesChanged(app));
+    this.#running = { memoryIndex, admission: new Admission(ADMISSION_CONFIG), router };
+    memoryIndex.reload();
   }
 
   stop(losesDisk: boolean): void {
     this.life++;
-    this.#quarantined = this.rib?.quarantine.list() ?? this.#quarantined;
+    this.#quarantined = this.memoryIndex?.quarantine.list() ?? this.#quarantined;
     this.router?.feed.close();
     this.#running = undefined;
     if (!losesDisk) return;
@@ -161,7 +161,7 @@ export class GlobalAgent {
 
   /** Updates the map after a fault has changed these rows. */
   touched(states: readonly IndexState[]): void {
-    this.rib?.onChanged(states.map(changedRowOf));
+    this.memoryIndex?.onChanged(states.map(changedRowOf));
   }
 
   #judge(what: Publication, rows: readonly { readonly highWater: bigint }[]): Refusal | undefined {
@@ -177,7 +177,7 @@ export class GlobalAgent {
 
   #changed(states: readonly IndexState[], isOwn: boolean): void {
     const rows: ChangedRow[] = states.map(changedRowOf);
-    this.rib?.onChanged(rows);
+    this.memoryIndex?.onChanged(rows);
     this.#host.onTaken(states, isOwn);
   }
 }

@@ -118,20 +118,20 @@ export class GlobalSites {
   }
 
   audit(to: number, region: string, asked: AuditRequest): PublisherInput | undefined {
-    const { rib, table } = this.agent(to);
-    if (rib === undefined) return undefined;
+    const { memoryIndex, table } = this.agent(to);
+    if (memoryIndex === undefined) return undefined;
     if (asked.kind === "read-index") {
       const isPart = asked.parts.wanted.length < asked.parts.count;
       if (isPart) this.#world.findings.tookPath("an audit read only some parts");
     }
-    return answerAudit({ rib, table }, region, asked);
+    return answerAudit({ memoryIndex, table }, region, asked);
   }
 
   /** Undefined if the agent is down. */
   readStanding(to: number, region: string): { readonly standing: PublishedHeartbeat | undefined } | undefined {
     const agent = this.agent(to);
     if (!agent.isUp) return undefined;
-    const known = agent.rib?.regions.get(region);
+    const known = agent.memoryIndex?.regions.get(region);
     if (known === undefined) return { standing: undefined };
     const { ageMs } = gradeOf(known, this.#world.now(undefined), TIER_ROUTER_CONFIG);
     return { standing: { ageMs, by: known.apis[0] ?? "" } };
@@ -140,7 +140,7 @@ export class GlobalSites {
   /** A global agent reports to a region that one of its rows is wrong or invalid. */
   doubt(from: number, region: string, app: string | null): void {
     const site = this.#world.regions.find(({ name }) => name === region);
-    const [api] = this.agent(from).rib?.regions.get(region)?.apis ?? [];
+    const [api] = this.agent(from).memoryIndex?.regions.get(region)?.apis ?? [];
     const agent = site?.agents.find((each) => each.api === api);
     if (site === undefined || agent === undefined) return;
     this.#world.after(DOUBT_AFTER_MS, `global-${from} doubts`, () => {

@@ -3,7 +3,7 @@
  * stamp wins, as in the store.
  */
 import { type ChangedRow, compareStamps, type RowWrite, type SqlValue, type Stamp } from "@patina/base";
-import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/router";
+import type { PageEnd, PlacementsPage, MemoryIndexRows, StoredPlacement, StoredRegion } from "@patina/router";
 
 export interface IndexState {
   readonly table: string;
@@ -13,7 +13,7 @@ export interface IndexState {
   readonly stamp: Stamp;
 }
 
-export class IndexTable implements RibRows {
+export class IndexTable implements MemoryIndexRows {
   readonly #states = new Map<string, IndexState>();
   readonly #origin: string;
   /** Live rows by table, in order, until the next change. */

@@ -1,6 +1,6 @@
 /** Passes a publisher's message to the production admission, with what this global agent knows of the region. */
 import type { Hlc, Now } from "@patina/base";
-import { type Admission, lastHeartbeat, type Refusal, type Rib } from "@patina/router";
+import { type Admission, lastHeartbeat, type Refusal, type MemoryIndex } from "@patina/router";
 import type { IndexTable } from "./index-table.js";
 
 /** One message of a publisher. `holder` is the region whose credential signed it. */
@@ -14,13 +14,13 @@ export interface Publication {
 
 export interface Gate {
   readonly table: IndexTable;
-  readonly rib: Rib;
+  readonly memoryIndex: MemoryIndex;
   readonly admission: Admission;
 }
 
 /** Undefined admits the message. */
 export function judgePublication(
-  { table, rib, admission }: Gate,
+  { table, memoryIndex, admission }: Gate,
   { holder, ...what }: Publication,
   stamps: readonly Hlc[],
   now: Now,
@@ -28,8 +28,8 @@ export function judgePublication(
   const { region } = what;
   const [row] = table.regions(region);
   const known = {
-    generation: rib.regions.get(region)?.generation ?? 0,
-    rows: rib.fib.appCountIn(region),
+    generation: memoryIndex.regions.get(region)?.generation ?? 0,
+    rows: memoryIndex.fib.appCountIn(region),
     heartbeat: row && lastHeartbeat(row),
   };
   return admission.judge(holder, { ...what, stamps }, known, now);

@@ -94,7 +94,7 @@ export class TierClients {
     const { router } = agent;
     if (router === undefined) return;
     const settled = truth.settledIn(app);
-    const routes = new Set(agent.rib?.fib.lookup(app).map(({ region }) => region));
+    const routes = new Set(agent.memoryIndex?.fib.lookup(app).map(({ region }) => region));
     const known = maxAgeMs === undefined ? settled.filter((region) => routes.has(region)) : [];
     this.#noteFallback(agent, app);
     router.resolver.resolve(app, maxAgeMs === undefined ? {} : { maxAgeMs }, (resolved) => {
@@ -104,9 +104,11 @@ export class TierClients {
   }
 
   #noteFallback(agent: GlobalAgent, app: string): void {
-    const { rib } = agent;
-    if (rib === undefined || rib.fib.lookup(app).length > 0) return;
-    const isPartial = [...rib.regions.values()].some(({ region, apps }) => rib.fib.appCountIn(region) < apps);
+    const { memoryIndex } = agent;
+    if (memoryIndex === undefined || memoryIndex.fib.lookup(app).length > 0) return;
+    const isPartial = [...memoryIndex.regions.values()].some(
+      ({ region, apps }) => memoryIndex.fib.appCountIn(region) < apps,
+    );
     if (isPartial) this.#world.findings.tookPath("a region that may lack rows of the map was asked");
   }
 

@@ -2,7 +2,7 @@
  * Several regions with the global tier and its routers in one virtual time, from one seed. All decisions are made by production
  * code: publisher, summary, admission, map, quarantine, plan, links and views. The data of a region and the index table are models.
  *
- *   clients ─► RegionSite ─► Publisher ─► network ─► GlobalAgent: Admission, Rib ─► GlobalAgent ─► Link ─► RegionSite
+ *   clients ─► RegionSite ─► Publisher ─► network ─► GlobalAgent: Admission, MemoryIndex ─► GlobalAgent ─► Link ─► RegionSite
  *                 plan ─► inject (faults)                                     └► checkers
  */
 import { hash32, must, type Now, Rng } from "@patina/base";

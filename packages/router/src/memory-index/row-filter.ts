@@ -11,20 +11,20 @@
 import { type Fib, type RegionState, type Route, type Switches, whySwitchedOff } from "@patina/placement";
 import type { CheckedRow } from "./checked-row.js";
 import type { Quarantine } from "./quarantine.js";
-import type { RibOptions } from "./rib-options.js";
+import type { MemoryIndexOptions } from "./options.js";
 import { hasSameChecksum, RouteChecksums } from "./route-checksums.js";
 import { keyAndTimestampOf } from "./row-state.js";
 
 type RowContent = Route | RegionState;
 
 export class RowFilter {
-  readonly #options: RibOptions;
+  readonly #options: MemoryIndexOptions;
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
   /** Withholds the checksums of all quarantined rows, and of the rows that are passed to `noteIgnoredRow`. */
   readonly #checksums: RouteChecksums;
 
-  constructor(options: RibOptions, fib: Fib) {
+  constructor(options: MemoryIndexOptions, fib: Fib) {
     this.#options = options;
     this.#fib = fib;
     this.#quarantine = options.quarantine;

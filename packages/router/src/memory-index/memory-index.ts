@@ -1,6 +1,5 @@
 /**
- * Copies a router's two index tables from its local database into memory. As in IP routing, this routing information
- * base (RIB) feeds a forwarding table (FIB).
+ * Copies a router's two index tables from its local database into memory.
  *
  * - A row of `placements` (a "route") says that one region runs an app. It goes into the map `fib`.
  * - A row of `regions` is a region's heartbeat. It goes into the map `regions`.
@@ -13,7 +12,7 @@ import { Fib, type RegionState, type Route } from "@patina/placement";
 import { checkedByApp, type CheckedRow, checkPlacement, checkRegion } from "./checked-row.js";
 import { DeletedAppSearch } from "./deleted-apps.js";
 import { idOf, type Quarantine, type RowName } from "./quarantine.js";
-import type { RibOptions } from "./rib-options.js";
+import type { MemoryIndexOptions } from "./options.js";
 import { RowFilter } from "./row-filter.js";
 import { appsOfEntry, batchJournalEntryOf, keyAndTimestampOf as journalEntryOf } from "./row-state.js";
 
@@ -23,11 +22,11 @@ const LOAD_APPS = 500;
 /** An app's rows, each with the result of its validation. */
 type CheckedApp = readonly [app: string, rows: readonly CheckedRow<Route>[]];
 
-export class Rib {
+export class MemoryIndex {
   readonly fib = new Fib();
   readonly regions = new Map<string, RegionState>();
   readonly quarantine: Quarantine;
-  readonly #options: RibOptions;
+  readonly #options: MemoryIndexOptions;
   readonly #appListeners = new Set<(app: string) => void>();
   readonly #regionListeners = new Set<(region: string) => void>();
   /**
@@ -36,7 +35,7 @@ export class Rib {
    */
   readonly #filter: RowFilter;
 
-  constructor(options: RibOptions) {
+  constructor(options: MemoryIndexOptions) {
     this.#options = options;
     this.quarantine = options.quarantine;
     this.#filter = new RowFilter(options, this.fib);

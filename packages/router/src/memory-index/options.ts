@@ -1,7 +1,7 @@
 /**
- * What a router supplies to `Rib`, the class that builds its in-memory map of apps from the global index.
+ * What a router supplies to `MemoryIndex`, the class that builds its in-memory map of apps from the global index.
  *
- * `Rib` reads two tables: `placements` has one row per app and region, and `regions` has each region's heartbeat. A bad
+ * `MemoryIndex` reads two tables: `placements` has one row per app and region, and `regions` has each region's heartbeat. A bad
  * row must not break the router, so invalid rows are set aside in a quarantine. A journal also records which rows are
  * being applied, so that a row which has crashed the process can be found after the restart.
  */
@@ -21,7 +21,7 @@ export type StoredRegion = RegionRow & {
 };
 
 /**
- * A pagination cursor, to be passed back unchanged to the `RibRows` that returned it. `name` has the bytes of the
+ * A pagination cursor, to be passed back unchanged to the `MemoryIndexRows` that returned it. `name` has the bytes of the
  * page's last app name. `isText` says whether SQLite stores those bytes as text, since a damaged row may have a blob.
  */
 export interface PageEnd {
@@ -36,7 +36,7 @@ export interface PlacementsPage {
 }
 
 /** Reads the two tables from this router's database. */
-export interface RibRows {
+export interface MemoryIndexRows {
   /** The rows of one app, ordered by region. */
   placements(app: string): readonly StoredPlacement[];
   /**
@@ -55,8 +55,8 @@ export interface ApplyJournal {
   during(entries: readonly string[], apply: () => void): void;
 }
 
-export interface RibOptions {
-  readonly rows: RibRows;
+export interface MemoryIndexOptions {
+  readonly rows: MemoryIndexRows;
   readonly journal: ApplyJournal;
   readonly quarantine: Quarantine;
   /** The tables, regions and writers whose changes an operator has told this router to ignore. */

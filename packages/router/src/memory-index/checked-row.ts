@@ -8,7 +8,7 @@
 import { must } from "@patina/base";
 import type { RegionState, Route } from "@patina/placement";
 import type { RowName } from "./quarantine.js";
-import type { StoredPlacement, StoredRegion } from "./rib-options.js";
+import type { StoredPlacement, StoredRegion } from "./options.js";
 import type { RowClock } from "./row-state.js";
 import { type Validated, validatePlacement, validateRegion } from "./rows.js";
 

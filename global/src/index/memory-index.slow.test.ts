@@ -6,7 +6,7 @@ import { problemResponse } from "@patina/api";
 import { partOf, type RowWrite } from "@patina/base";
 import type { Answer, API } from "@patina/contract";
 import { ReplicatedDatabase } from "@patina/database";
-import { placementWrites, Rib } from "@patina/router";
+import { placementWrites, MemoryIndex } from "@patina/router";
 import { Database } from "@patina/sqlite";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { createLogger } from "@patina/telemetry";
@@ -15,8 +15,8 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { INDEX } from "../tier.js";
 import { addAuditRoutes } from "./audit-routes.js";
 import { IndexRows } from "./index-rows.js";
-import { IndexLoader } from "./reloads.js";
-import { RouterStateFiles } from "./rib-files.js";
+import { IndexLoader } from "./index-loader.js";
+import { RouterStateFiles } from "./memory-index-files.js";
 import fc from "fast-check";
 
 const schemaSql = ["010-placements", "020-regions"]
@@ -29,7 +29,7 @@ let opened: { close: () => Promise<void> | void }[] = [];
 let hlc = 1n;
 
 beforeEach(() => {
-  dir = mkdtempSync(join(tmpdir(), "patina-rib-"));
+  dir = mkdtempSync(join(tmpdir(), "patina-index-"));
   const cluster = { name: "global", generation: 1 };
   database = new ReplicatedDatabase({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
 });
@@ -42,11 +42,15 @@ afterEach(async () => {
 });
 
 /** Starts a process with the present files and tables. It ends when it processes a given app, as a bug would cause. */
-function start(endsOver?: string): { readonly rib: Rib; readonly files: RouterStateFiles; readonly told: string[] } {
+function start(endsOver?: string): {
+  readonly memoryIndex: MemoryIndex;
+  readonly files: RouterStateFiles;
+  readonly told: string[];
+} {
   const files = new RouterStateFiles(dir, log);
   opened.push(files);
   const told: string[] = [];
-  const rib = new Rib({
+  const memoryIndex = new MemoryIndex({
     rows: new IndexRows(database),
     journal: files.journal,
     quarantine: files.quarantine,
@@ -57,21 +61,21 @@ function start(endsOver?: string): { readonly rib: Rib; readonly files: RouterSt
       files.saveQuarantineSoon();
     },
   });
-  const reloads = new IndexLoader(rib);
-  opened.push(reloads);
-  files.onSwitched(() => reloads.reload());
-  rib.follow((app) => {
+  const indexLoader = new IndexLoader(memoryIndex);
+  opened.push(indexLoader);
+  files.onSwitched(() => indexLoader.reload());
+  memoryIndex.follow((app) => {
     if (app === endsOver) throw new Error("the process ends here");
   });
-  rib.reload();
-  return { rib, files, told };
+  memoryIndex.reload();
+  return { memoryIndex, files, told };
 }
 
-function write(rib: Rib | undefined, row: Omit<RowWrite, "stamp">): void {
+function write(memoryIndex: MemoryIndex | undefined, row: Omit<RowWrite, "stamp">): void {
   const { wallMs } = systemNow();
   const [outcome] = database.commit([{ kind: "rows", rows: [{ ...row, stamp: { epoch: 1, hlc: hlc++ } }] }], wallMs);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
-  rib?.onChanged(outcome.rows);
+  memoryIndex?.onChanged(outcome.rows);
 }
 
 /** Writes rows with invalid names in SQL, since the engine refuses them. */
@@ -87,33 +91,33 @@ const placement = (app: string, cls: "serving" | "standby" = "serving", region =
 const heartbeat = (apis: string): Omit<RowWrite, "stamp"> => {
   return { table: "regions", values: { region: "iad", generation: 1n, heartbeat_ms: 5n, apis } };
 };
-const classes = (rib: Rib, app: string): string[] =>
-  rib.fib.lookup(app).map((route) => `${route.region} ${route.class}`);
+const classes = (memoryIndex: MemoryIndex, app: string): string[] =>
+  memoryIndex.fib.lookup(app).map((route) => `${route.region} ${route.class}`);
 
 test("is built from the tables, follows changes, and forgets deleted rows", () => {
   write(undefined, placement("web"));
-  const { rib } = start();
-  expect(classes(rib, "web")).toEqual(["iad serving"]);
-  write(rib, placement("web", "standby", "fra"));
-  expect(classes(rib, "web")).toEqual(["fra standby", "iad serving"]);
-  write(rib, { ...placement("web"), deleted: true });
-  expect(classes(rib, "web")).toEqual(["fra standby"]);
+  const { memoryIndex } = start();
+  expect(classes(memoryIndex, "web")).toEqual(["iad serving"]);
+  write(memoryIndex, placement("web", "standby", "fra"));
+  expect(classes(memoryIndex, "web")).toEqual(["fra standby", "iad serving"]);
+  write(memoryIndex, { ...placement("web"), deleted: true });
+  expect(classes(memoryIndex, "web")).toEqual(["fra standby"]);
 });
 
 test("an invalid row is reported once, and the last valid one stays, also after a restart, until a valid one arrives", async () => {
   const first = start();
-  write(first.rib, heartbeat('["http://good:1"]'));
-  write(first.rib, heartbeat("[7]"));
-  expect(first.rib.regions.get("iad")?.apis).toEqual(["http://good:1"]);
+  write(first.memoryIndex, heartbeat('["http://good:1"]'));
+  write(first.memoryIndex, heartbeat("[7]"));
+  expect(first.memoryIndex.regions.get("iad")?.apis).toEqual(["http://good:1"]);
   expect(first.told).toHaveLength(1);
   await first.files.close();
   opened = [];
   const second = start();
-  expect(second.rib.regions.get("iad")?.apis).toEqual(["http://good:1"]);
-  expect(second.rib.quarantine.list()).toMatchObject([{ table: "regions", region: "iad" }]);
-  write(second.rib, heartbeat('["http://better:1"]'));
-  expect(second.rib.regions.get("iad")?.apis).toEqual(["http://better:1"]);
-  expect(second.rib.quarantine.size).toBe(0);
+  expect(second.memoryIndex.regions.get("iad")?.apis).toEqual(["http://good:1"]);
+  expect(second.memoryIndex.quarantine.list()).toMatchObject([{ table: "regions", region: "iad" }]);
+  write(second.memoryIndex, heartbeat('["http://better:1"]'));
+  expect(second.memoryIndex.regions.get("iad")?.apis).toEqual(["http://better:1"]);
+  expect(second.memoryIndex.quarantine.size).toBe(0);
 });
 
 test("random rows among valid ones are left out, and every valid one is in the map, however it is loaded", () => {
@@ -131,78 +135,80 @@ test("random rows among valid ones are left out, and every valid one is in the m
     class: fc.constant("serving"),
   });
   const property = fc.property(fc.array(fc.oneof(odd, elsewhere), { maxLength: 20 }), (values) => {
-    const { rib } = start();
+    const { memoryIndex } = start();
     const names = ["web", "UPPER", "a.b", "🚀", "last"];
     values.forEach((each, i) => {
-      write(rib, { table: "placements", values: each });
-      write(rib, placement(names[i % names.length] ?? ""));
+      write(memoryIndex, { table: "placements", values: each });
+      write(memoryIndex, placement(names[i % names.length] ?? ""));
     });
-    for (const app of names) write(rib, placement(app));
-    for (const map of [rib, start().rib]) {
+    for (const app of names) write(memoryIndex, placement(app));
+    for (const map of [memoryIndex, start().memoryIndex]) {
       expect(map.fib.appsAfter("", Infinity).toSorted()).toEqual(names.toSorted());
       expect(names.every((app) => classes(map, app).join() === "iad serving")).toBe(true);
       const left = new Set(values.map(({ app, region }) => `${String(app)} ${String(region)}`));
       expect(new Set(map.quarantine.list().map(({ app, region }) => `${app} ${region}`))).toEqual(left);
     }
-    for (const each of values) write(rib, { table: "placements", values: each, deleted: true });
-    expect(rib.quarantine.size).toBe(0);
+    for (const each of values) write(memoryIndex, { table: "placements", values: each, deleted: true });
+    expect(memoryIndex.quarantine.size).toBe(0);
   });
   fc.assert(property, { numRuns: 30 });
 });
 
 test("an invalid entry in the file of quarantined rows costs only that entry, and a damaged file no start", async () => {
   const first = start();
-  write(first.rib, heartbeat('["http://good:1"]'));
-  write(first.rib, heartbeat("[7]"));
-  write(first.rib, placement(""));
+  write(first.memoryIndex, heartbeat('["http://good:1"]'));
+  write(first.memoryIndex, heartbeat("[7]"));
+  write(first.memoryIndex, placement(""));
   await first.files.close();
   opened = [];
   const path = join(dir, "map-quarantine.json");
   const saved = JSON.parse(readFileSync(path, "utf8")) as { rows: unknown[] };
   expect(saved.rows.length).toBe(2);
   writeFileSync(path, JSON.stringify({ ...saved, rows: [7, { table: "placements" }, ...saved.rows] }));
-  expect(start().rib.regions.get("iad")?.apis).toEqual(["http://good:1"]);
+  expect(start().memoryIndex.regions.get("iad")?.apis).toEqual(["http://good:1"]);
   writeFileSync(path, "");
-  const { rib } = start();
-  expect(rib.quarantine.list().map(({ table }) => table)).toEqual(["regions", "placements"]);
+  const { memoryIndex } = start();
+  expect(memoryIndex.quarantine.list().map(({ table }) => table)).toEqual(["regions", "placements"]);
 });
 
 test("a row that ended the process is skipped by later starts until it changes", () => {
   write(undefined, placement("other"));
   const first = start("web");
-  expect(() => write(first.rib, placement("web", "standby"))).toThrow("the process ends here");
+  expect(() => write(first.memoryIndex, placement("web", "standby"))).toThrow("the process ends here");
   for (let starts = 0; starts < 3; starts++) {
-    const { rib } = start();
-    expect(rib.quarantine.list()).toMatchObject([{ app: "web", reason: "the process exited while applying this row" }]);
-    expect([classes(rib, "web"), classes(rib, "other")]).toEqual([[], ["iad serving"]]);
+    const { memoryIndex } = start();
+    expect(memoryIndex.quarantine.list()).toMatchObject([
+      { app: "web", reason: "the process exited while applying this row" },
+    ]);
+    expect([classes(memoryIndex, "web"), classes(memoryIndex, "other")]).toEqual([[], ["iad serving"]]);
   }
-  const { rib } = start();
-  write(rib, placement("web", "serving"));
-  expect([classes(rib, "web"), rib.quarantine.size]).toEqual([["iad serving"], 0]);
+  const { memoryIndex } = start();
+  write(memoryIndex, placement("web", "serving"));
+  expect([classes(memoryIndex, "web"), memoryIndex.quarantine.size]).toEqual([["iad serving"], 0]);
 });
 
 test("repeated starts find the row that ends the process among all others", () => {
   for (let i = 10; i < 40; i++) write(undefined, placement(`app-${i}`));
   expect(() => start("app-17")).toThrow("ends here"); // While loading all apps.
   expect(() => start("app-17")).toThrow("ends here"); // While loading this app alone.
-  const { rib } = start("nothing any more");
-  expect(rib.quarantine.list().map(({ app }) => app)).toEqual(["app-17"]);
-  expect(rib.fib.size).toBe(29);
+  const { memoryIndex } = start("nothing any more");
+  expect(memoryIndex.quarantine.list().map(({ app }) => app)).toEqual(["app-17"]);
+  expect(memoryIndex.fib.size).toBe(29);
 });
 
 test("rows of a switched-off table stay as they were, even if deleted; switched on again, the map catches up", async () => {
-  const { rib, files } = start();
-  write(rib, placement("web"));
-  write(rib, placement("db"));
+  const { memoryIndex, files } = start();
+  write(memoryIndex, placement("web"));
+  write(memoryIndex, placement("db"));
   await files.setSwitches({ tables: [], origins: ["iad"], features: [] });
-  write(rib, placement("web", "standby"));
-  write(rib, { ...placement("db"), deleted: true });
-  write(rib, placement("new"));
-  write(rib, placement("web", "serving", "fra"));
-  expect(classes(rib, "web")).toEqual(["fra serving", "iad serving"]);
-  expect([classes(rib, "db"), classes(rib, "new")]).toEqual([["iad serving"], []]);
+  write(memoryIndex, placement("web", "standby"));
+  write(memoryIndex, { ...placement("db"), deleted: true });
+  write(memoryIndex, placement("new"));
+  write(memoryIndex, placement("web", "serving", "fra"));
+  expect(classes(memoryIndex, "web")).toEqual(["fra serving", "iad serving"]);
+  expect([classes(memoryIndex, "db"), classes(memoryIndex, "new")]).toEqual([["iad serving"], []]);
   await files.setSwitches({ tables: [], origins: [], features: [] });
-  expect(["web", "db", "new"].map((app) => classes(rib, app))).toEqual([
+  expect(["web", "db", "new"].map((app) => classes(memoryIndex, app))).toEqual([
     ["fra serving", "iad standby"],
     [],
     ["iad serving"],
@@ -210,32 +216,32 @@ test("rows of a switched-off table stay as they were, even if deleted; switched 
 });
 
 test("a reload in steps neither loses nor reverts changes that happen between two steps", () => {
-  const { rib } = start();
+  const { memoryIndex } = start();
   const apps = Array.from({ length: 1300 }, (_, i) => `app-${String(i).padStart(4, "0")}`);
   for (const app of ["", ...apps])
     for (const region of ["fra", "iad"]) write(undefined, placement(app, "serving", region));
   damage("X'00ff'", "CAST(X'ff' AS TEXT)");
-  const pieces = rib.reloadInSteps();
+  const pieces = memoryIndex.reloadInSteps();
   let seen = 0;
   while (pieces.next().done !== true) {
     expect(
-      rib.fib
+      memoryIndex.fib
         .appsAfter("", Infinity)
-        .every((app) => classes(rib, app).length === 2 || ["app-0601", "app-1299"].includes(app)),
+        .every((app) => classes(memoryIndex, app).length === 2 || ["app-0601", "app-1299"].includes(app)),
     ).toBe(true);
     if (seen++ > 0) continue;
-    write(rib, { ...placement("app-0001"), deleted: true });
-    write(rib, { ...placement("app-1299"), deleted: true });
-    write(rib, placement("app-0002", "standby"));
-    write(rib, placement("app-0600", "standby")); // On the next page.
-    write(rib, { ...placement("app-0601"), deleted: true });
-    expect(classes(rib, "app-0001").pop()).toBe("fra serving");
-    write(rib, placement("app-0001"));
+    write(memoryIndex, { ...placement("app-0001"), deleted: true });
+    write(memoryIndex, { ...placement("app-1299"), deleted: true });
+    write(memoryIndex, placement("app-0002", "standby"));
+    write(memoryIndex, placement("app-0600", "standby")); // On the next page.
+    write(memoryIndex, { ...placement("app-0601"), deleted: true });
+    expect(classes(memoryIndex, "app-0001").pop()).toBe("fra serving");
+    write(memoryIndex, placement("app-0001"));
   }
   expect(seen).toBeGreaterThan(2);
-  expect(rib.fib.size).toBe(apps.length);
-  expect(rib.quarantine.list().map(({ app }) => app)).toEqual(["", "", "\ufffd", "\u0000\ufffd"]);
-  expect(["app-0001", "app-0002", "app-0600", "app-0601", "app-1299"].map((app) => classes(rib, app))).toEqual([
+  expect(memoryIndex.fib.size).toBe(apps.length);
+  expect(memoryIndex.quarantine.list().map(({ app }) => app)).toEqual(["", "", "\ufffd", "\u0000\ufffd"]);
+  expect(["app-0001", "app-0002", "app-0600", "app-0601", "app-1299"].map((app) => classes(memoryIndex, app))).toEqual([
     ["fra serving", "iad serving"],
     ["fra serving", "iad standby"],
     ["fra serving", "iad standby"],
@@ -259,27 +265,27 @@ test("a region's rows come in pages, each row once, and no rows of other regions
 });
 
 test("a reload removes apps whose rows disappeared unnoticed, however many", () => {
-  const { rib } = start();
-  for (let i = 0; i < 1200; i++) write(rib, placement(`app-${i}`));
+  const { memoryIndex } = start();
+  for (let i = 0; i < 1200; i++) write(memoryIndex, placement(`app-${i}`));
   for (let i = 1; i < 1200; i++) write(undefined, { ...placement(`app-${i}`), deleted: true });
-  const pieces = [...rib.reloadInSteps()];
+  const pieces = [...memoryIndex.reloadInSteps()];
   expect(pieces.length).toBeGreaterThan(2);
-  expect(rib.fib.appsAfter("", Infinity)).toEqual(["app-0"]);
+  expect(memoryIndex.fib.appsAfter("", Infinity)).toEqual(["app-0"]);
 });
 
 test("a reload that is requested during another one starts it again", async () => {
-  const { rib } = start();
+  const { memoryIndex } = start();
   for (let i = 0; i < 1100; i++) write(undefined, placement(`app-${i}`));
-  const reloads = new IndexLoader(rib);
-  const first = reloads.reload();
-  while (rib.fib.size === 0) await new Promise((resolve) => setImmediate(resolve));
-  expect(rib.fib.size).toBeLessThan(1100);
+  const indexLoader = new IndexLoader(memoryIndex);
+  const first = indexLoader.reload();
+  while (memoryIndex.fib.size === 0) await new Promise((resolve) => setImmediate(resolve));
+  expect(memoryIndex.fib.size).toBeLessThan(1100);
   write(undefined, placement("aaa")); // On a page that has already been read.
-  await Promise.all([first, reloads.reload()]);
-  expect(rib.fib.size).toBe(1101);
+  await Promise.all([first, indexLoader.reload()]);
+  expect(memoryIndex.fib.size).toBe(1101);
   write(undefined, placement("new"));
-  await reloads.reload();
-  expect(rib.fib.size).toBe(1102);
+  await indexLoader.reload();
+  expect(memoryIndex.fib.size).toBe(1102);
 });
 
 test("an operator can edit the file of switches, and invalid content changes nothing", async () => {
@@ -324,16 +330,17 @@ test("a region gets only its own removed rows, in pages", () => {
 });
 
 test("a part with a row that the map has not taken has no sum, so that its border reads it", async () => {
-  const { rib, files } = start();
-  const unsummed = (): number[] => rib.bucketChecksumsOf("iad", 8).flatMap((sum, part) => (sum === null ? part : []));
-  for (const app of ["web", "db"]) write(rib, placement(app));
-  write(rib, placement(".."));
+  const { memoryIndex, files } = start();
+  const unsummed = (): number[] =>
+    memoryIndex.bucketChecksumsOf("iad", 8).flatMap((sum, part) => (sum === null ? part : []));
+  for (const app of ["web", "db"]) write(memoryIndex, placement(app));
+  write(memoryIndex, placement(".."));
   expect(unsummed()).toEqual([partOf("..") % 8]);
-  write(rib, { ...placement(".."), deleted: true });
+  write(memoryIndex, { ...placement(".."), deleted: true });
   await files.setSwitches({ tables: [], origins: ["iad"], features: [] });
   expect(unsummed()).toEqual([]);
-  write(rib, placement("web", "standby"));
-  write(rib, { ...placement("db"), deleted: true });
+  write(memoryIndex, placement("web", "standby"));
+  write(memoryIndex, { ...placement("db"), deleted: true });
   expect(new Set(unsummed())).toEqual(new Set([partOf("web") % 8, partOf("db") % 8]));
   await files.setSwitches({ tables: [], origins: [], features: [] });
   expect(unsummed()).toEqual([]);
@@ -341,10 +348,10 @@ test("a part with a row that the map has not taken has no sum, so that its borde
 
 describe("the routes of an audit", () => {
   function routes(isLoaded = true): (path: string) => Promise<Answer<typeof API.listPlacementParts>> {
-    const { rib } = start();
+    const { memoryIndex } = start();
     const app = new Hono().onError((thrown) => problemResponse(thrown));
-    const reloads = isLoaded ? { assertLoaded: () => undefined } : new IndexLoader(rib);
-    addAuditRoutes(app, { index: new IndexRows(database), rib, reloads });
+    const indexLoader = isLoaded ? { assertLoaded: () => undefined } : new IndexLoader(memoryIndex);
+    addAuditRoutes(app, { index: new IndexRows(database), memoryIndex, indexLoader });
     return async (path) => (await app.request(`/v1/placements/${path}`)).json() as never;
   }
 
@@ -386,12 +393,12 @@ test.each([
   ["'web'", "'fra'", "'soon'"],
   ["'web'", "'fra'", "1.5"],
 ])("a load quarantines the row (%s, %s) with the stamp %s, and takes its neighbours", (app, region, stamp) => {
-  const { rib } = start();
+  const { memoryIndex } = start();
   for (const name of ["a", "web", "z"]) write(undefined, placement(name));
   const db = new Database(join(dir, "state.db"));
   const columns = "app, region, _patina_epoch, _patina_hlc";
   db.exec(`INSERT INTO _patina_rows_placements (${columns}) VALUES (${app}, ${region}, 1, ${stamp})`).close();
-  rib.reload();
-  expect(["a", "web", "z"].flatMap((name) => classes(rib, name))).toEqual(Array(3).fill("iad serving"));
-  expect([rib.fib.size, rib.quarantine.size]).toEqual([3, 1]);
+  memoryIndex.reload();
+  expect(["a", "web", "z"].flatMap((name) => classes(memoryIndex, name))).toEqual(Array(3).fill("iad serving"));
+  expect([memoryIndex.fib.size, memoryIndex.quarantine.size]).toEqual([3, 1]);
 });

@@ -1,5 +1,5 @@
 /**
- * Manages the three files in a router's data directory that control its map (`Rib`), the in-memory table of which
+ * Manages the three files in a router's data directory that control its map (`MemoryIndex`), the in-memory table of which
  * regions run each app:
  * - `map-quarantine.json` lists the invalid index rows that are kept out of the map, each with its last valid state. It
  *   also lists "suspects", the rows that appear to have crashed the process.

@@ -5,18 +5,18 @@
  * starts over.
  */
 import { AppError } from "@patina/base";
-import type { Rib } from "@patina/router";
+import type { MemoryIndex } from "@patina/router";
 import { Slices } from "@patina/system";
 
 export class IndexLoader {
-  readonly #map: Rib;
+  readonly #map: MemoryIndex;
   #running: Promise<void> | undefined;
   /** Set by each call of `reload`, and cleared when a pass over all rows begins. */
   #needsNewPass = false;
   #isClosed = false;
   #isLoaded = false;
 
-  constructor(map: Rib) {
+  constructor(map: MemoryIndex) {
     this.#map = map;
   }
 

@@ -24,6 +24,13 @@ export const PLANTED_VIEW = [
     test: "packages/replication/src/freshness/freshness-monitor.test.ts",
   },
   {
+    name: "freshness: a request overtakes the timers that a stall has delayed",
+    file: "packages/system/src/repeat.ts",
+    from: "STALLED_AFTER_MS = 2000",
+    to: "STALLED_AFTER_MS = Infinity",
+    test: "packages/daemon/src/proof/stalled-thread.slow.test.ts",
+  },
+  {
     name: "freshness: requests are served before the round that notices a stall",
     file: "packages/daemon/src/timer-inputs.ts",
     from: "this.#steps.queue.hasExclusiveWork && this.#agent.defersWrites",

@@ -24,7 +24,7 @@ export { openText, type TextStream } from "./text/text-stream.js";
 export { raiseConnectAttemptTimeout } from "./connect-timeout.js";
 export { fileFingerprint } from "./file-fingerprint.js";
 export { type NamedFile, writeTogether } from "./files-together.js";
-export { everySeconds, everySecondsWithoutOverlap, type Stop } from "./repeat.js";
+export { everySeconds, everySecondsWithoutOverlap, hasOverdueJobs, type Stop } from "./repeat.js";
 export { CleanupStack } from "./cleanup-stack.js";
 export { undoGroupWrite, writePublic, writeSecret } from "./secret-files.js";
 export { becomeExpendable } from "./threads/expendable.js";

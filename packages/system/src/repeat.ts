@@ -2,6 +2,8 @@
  * Runs all periodic jobs of a thread from one shared timer, which fires once a second. Waking an idle process costs
  * more than most of these jobs, so separate timers would waste CPU time.
  */
+import { monotonicMs } from "./clock.js";
+
 export type Stop = () => void;
 
 interface Job {
@@ -47,10 +49,26 @@ export class Repeater {
 /** The real timer functions. A test that fakes timers for a while would otherwise stop the shared timer permanently. */
 const { setInterval, clearInterval } = globalThis;
 
+/** A thread whose shared timer has not fired for this long has been stalled. */
+const STALLED_AFTER_MS = 2000;
+let lastTickMs = Infinity;
+
 const shared = new Repeater((tick) => {
-  const timer = setInterval(tick, 1000).unref();
-  return () => clearInterval(timer);
+  lastTickMs = monotonicMs();
+  const timer = setInterval(() => {
+    lastTickMs = monotonicMs();
+    tick();
+  }, 1000).unref();
+  return () => {
+    clearInterval(timer);
+    lastTickMs = Infinity;
+  };
 });
+
+/** Whether the thread has been stalled, and has not run its periodic jobs since. */
+export function hasOverdueJobs(): boolean {
+  return monotonicMs() - lastTickMs >= STALLED_AFTER_MS;
+}
 
 /**
  * Calls `work` at the given interval, until the returned function is called. The first call may be up to a second

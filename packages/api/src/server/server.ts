@@ -6,6 +6,7 @@
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
+import { hasOverdueJobs } from "@patina/system";
 import type { Hono } from "hono";
 import type { Guard } from "../access/guard.js";
 import type { TierAccess } from "../access/middleware.js";
@@ -59,7 +60,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   const { headerBytesMax } = limits;
   const server = createServer(
     { requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: IDLE_MS_MAX, maxHeaderSize: headerBytesMax },
-    (request, response) => destroyOnError(request.socket, () => listener(request, response)),
+    afterOverdueJobs((request, response) => destroyOnError(request.socket, () => listener(request, response))),
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   const closeSockets = serveSockets(server, sockets, admitSocket, limits);
@@ -73,6 +74,19 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
       closeSockets();
       server.close(); // Also ends idle connections.
     },
+  };
+}
+
+/**
+ * After a stall, Node may read its sockets before it runs its timers. Lookups would then be served before the agent has
+ * noticed that its replica is stale. Timers fire in the order in which they expire, so a new one runs after those jobs.
+ */
+function afterOverdueJobs(listener: RequestListener): RequestListener {
+  return (request, response) => {
+    if (request.method !== "GET" || !hasOverdueJobs()) return listener(request, response);
+    setTimeout(() => {
+      if (!request.socket.destroyed) listener(request, response);
+    });
   };
 }
 

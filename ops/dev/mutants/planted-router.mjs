@@ -98,7 +98,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "DNS answers always have the same machines",
-    file: "packages/features/src/dns/selection.ts",
+    file: "packages/features/src/dns/records.ts",
     from: "this.#items[turn % pool.length]",
     to: "this.#items[0]",
     test: "packages/features/src/dns/large-answers.test.ts",
@@ -113,8 +113,8 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a worker without a router denies an app in a far region",
-    file: "packages/features/src/dns/app-resolver.ts",
-    from: 'if (!haveAllRegionsReported) return { kind: "unknown" };',
+    file: "packages/features/src/dns/names.ts",
+    from: 'if (!endpointList.isTold) return { kind: "unknown" };',
     to: "",
     test: "packages/features/src/dns/names.test.ts",
     complaint: /expected 'NXDOMAIN' to be 'SERVFAIL'/,

@@ -11,7 +11,7 @@ const TRAFFIC = "ops/e2e/src/placement/traffic.network.proof.test.ts";
 export const PLANTED_VIEW = [
   {
     name: "dns: an outdated worker answers as fast as a current one",
-    file: "packages/features/src/dns/delayed-replies.ts",
+    file: "packages/features/src/dns/dns-server.ts",
     from: "DELAY_MS = 100;",
     to: "DELAY_MS = 0;",
     test: "packages/features/src/dns/outdated-lists.test.ts",
@@ -39,7 +39,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "dns: a stalled agent resumes with its old lists",
-    file: "packages/features/src/dns/heartbeat.ts",
+    file: "packages/features/src/dns/dns-thread.ts",
     from: "CATCH_UP_MS_MAX = 3000",
     to: "CATCH_UP_MS_MAX = 0",
     test: "packages/features/src/dns/outdated-lists.test.ts",

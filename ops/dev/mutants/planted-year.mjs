@@ -76,7 +76,7 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: the proxy is told of only one machine",
-    file: "packages/features/src/dns/srv-subsets.ts",
+    file: "packages/features/src/dns/selection.ts",
     from: "interleave(byRegion, this.#recordsMax)",
     to: "interleave(byRegion, 1)",
     test: YEAR,

@@ -11,14 +11,19 @@ import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { openPort, type Port } from "@patina/api";
 import { listenError, parseAddress, unmapped } from "@patina/system";
-import { DelayedReplies } from "./delayed-replies.js";
 import { WAIT_FAILED } from "./known-names.js";
-import { MESSAGE_BYTES_MAX, type Query, readQuery } from "./query.js";
-import { CODE, encodeHeaderOnlyReply, encodeReply } from "./reply.js";
 import { type NameAnswer, Responder, type ResponderOptions } from "./responder.js";
 import { type Caller, serveConnection } from "./tcp-connection.js";
 import { type UdpSocket, UdpSockets } from "./udp-sockets.js";
-import { HEADER_BYTES } from "./wire.js";
+import {
+  CODE,
+  encodeHeaderOnlyReply,
+  encodeReply,
+  HEADER_BYTES,
+  MESSAGE_BYTES_MAX,
+  type Query,
+  readQuery,
+} from "./wire.js";
 
 export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
   readonly address: string;
@@ -37,6 +42,16 @@ const WAITING_MAX = 10_000;
  */
 const WAITS_MAX = 6;
 const CONNECTIONS_MAX = 256;
+
+/**
+ * The delay of an outdated agent's replies is far above a round trip within a region, and far below a resolver's
+ * timeout.
+ */
+const DELAY_MS = 100;
+/** Further replies are sent at once, so that the delay never costs a busy agent an answer. */
+const DELAYED_MAX = 10_000;
+/** The same limit for the replies' total size. */
+const DELAYED_BYTES_MAX = 8 << 20;
 
 interface PendingQuery {
   readonly query: Query;
@@ -140,7 +155,7 @@ export class DnsServer {
   #hold(pending: PendingQuery): number {
     const ticket = ++this.#lastTicket;
     this.#heldQueries.set(ticket, pending);
-    pending.caller.countWaiting?.(1); // A TCP connection stays open while it has held queries.
+    pending.caller.countWaiting?.(1);
     const evictedTicket = ticket - WAITING_MAX;
     this.#retry(evictedTicket, WAIT_FAILED);
     return ticket;
@@ -162,5 +177,40 @@ export class DnsServer {
       this.#options.onFault(thrown);
     }
     pending?.caller.countWaiting?.(-1);
+  }
+}
+
+/**
+ * Delays the replies of a worker whose lists may be outdated. DNS cannot state an age, and resolvers such as HAProxy's
+ * ask all their servers and take the first reply. The delay lets a current agent win, while a lone one still answers.
+ */
+export class DelayedReplies {
+  readonly #timers = new Set<NodeJS.Timeout>();
+  readonly #onFault: (thrown: unknown) => void;
+  #bytes = 0;
+
+  constructor(onFault: (thrown: unknown) => void) {
+    this.#onFault = onFault;
+  }
+
+  send(caller: Pick<Caller, "send" | "countWaiting">, reply: Buffer): void {
+    if (this.#timers.size >= DELAYED_MAX || this.#bytes + reply.length > DELAYED_BYTES_MAX) return caller.send(reply);
+    this.#bytes += reply.length;
+    caller.countWaiting?.(1);
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer);
+      this.#bytes -= reply.length;
+      try {
+        caller.send(reply);
+      } catch (thrown) {
+        this.#onFault(thrown);
+      }
+      caller.countWaiting?.(-1);
+    }, DELAY_MS);
+    this.#timers.add(timer);
+  }
+
+  close(): void {
+    for (const timer of this.#timers) clearTimeout(timer);
   }
 }

@@ -8,7 +8,7 @@ import { streamDecode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
 import { DnsServer } from "./dns-server.js";
 import type { ToDnsThread, ToMainThread } from "./protocol.js";
-import { CODE } from "./reply.js";
+import { CODE } from "./wire.js";
 import { findWhileBlocked } from "./testing/blocking-client.js";
 import { DOMAIN, machines, questionFor, Tiers } from "./testing/tiers.js";
 

@@ -1,16 +1,25 @@
 /**
- * Starts and stops the thread that runs the DNS server. The server has its own thread so that it keeps responding while
- * the main thread waits for the disk. This file runs on the main thread, and sets up the message channel and the shared
- * memory that connect the two threads.
+ * The main thread's side of the DNS server. The server has its own thread, so that it keeps responding while the main
+ * thread waits for the disk. This file starts that thread, answers its messages, and sends the heartbeats without which
+ * it stops serving its cache.
  */
 import { once } from "node:events";
-import { MessageChannel, Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
-import { type MainThreadChannelOptions, serveNames } from "./main-thread-channel.js";
-import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
+import { everySeconds, type Stop } from "@patina/system";
+import type { OwnLists } from "../context.js";
+import { type Lookup, lookUpInTurn, type LookupTurn } from "../host-names.js";
+import type { AddressRewriter } from "../own-name.js";
+import { NamePublisher, type PublisherOptions } from "./name-publisher.js";
+import {
+  type DnsThreadData,
+  type DnsThreadEvent,
+  STALLED_AFTER_MS,
+  type ToDnsThread,
+  type ToMainThread,
+} from "./protocol.js";
 
-export interface DnsThreadOptions
-  extends Omit<MainThreadChannelOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
+interface DnsThreadOptions extends Omit<MainThreadChannelOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
   /** Whether an operator has switched DNS off. */
   readonly isOff: () => boolean;
   /** Overrides the path of the thread's compiled entry point, for callers that run from the TypeScript sources. */
@@ -28,10 +37,13 @@ export interface DnsThread {
 /** Limits how far the heap grows under heavy traffic. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
+/** The longest wait for the peers' writes after a stall. An agent that cannot catch up must still answer. */
+const CATCH_UP_MS_MAX = 3000;
+const CATCH_UP_CHECK_EVERY_MS = 20;
+
 /** Throws `port-in-use` and `config-invalid`. */
 export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {
   const { address, config, onFault, program = new URL("./dns.worker.js", import.meta.url) } = options;
-  // The threads share two cells: this thread sets `isOff`, and the DNS thread counts omitted machines in `leftOut`.
   const isOff = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const leftOut = new BigUint64Array(new SharedArrayBuffer(BigUint64Array.BYTES_PER_ELEMENT));
   const syncOffSwitch = (): void => void Atomics.store(isOff, 0, Number(options.isOff()));
@@ -66,4 +78,92 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
     takeOmittedMachineCount: () => Number(Atomics.exchange(leftOut, 0, 0n)),
     close,
   };
+}
+
+export interface MainThreadChannelOptions extends Omit<PublisherOptions, "send"> {
+  /** Whether the replica is not current, and a running peer may supply what it lacks. */
+  readonly isCatchingUp?: () => boolean;
+  /** Looks up the machines that are registered by host name; by default with this host's resolver. */
+  readonly lookup?: Lookup | undefined;
+  /** Adjusts the resolved addresses so that other hosts can use them. */
+  readonly forOthers?: AddressRewriter;
+  readonly ownLists?: OwnLists | undefined;
+}
+
+/** Serves the main thread's end of the message channel. */
+export function serveNames(port: MessagePort, options: MainThreadChannelOptions): Stop {
+  const { lookup = lookUpInTurn, forOthers, ownLists } = options;
+  const send = (message: ToDnsThread): void => port.postMessage(message);
+  const names = new NamePublisher({ ...options, send });
+  // After a stall, a heartbeat makes the DNS thread trust its cache again, so all updates must be sent before it.
+  const heartbeat = new Heartbeat(options, () => {
+    names.flush();
+    send({ kind: "heartbeat", isOutdated: ownLists?.areOutdated() === true });
+  });
+  ownLists?.onChanged(() => heartbeat.beatSoon());
+  heartbeat.beatSoon();
+  const addressesOf = async (host: string, priority: LookupTurn): Promise<readonly string[]> => {
+    const found = (await lookup(host, priority)).map(({ address }) => address);
+    return forOthers?.(host, found) ?? found;
+  };
+  port.on("message", (message: ToMainThread) => {
+    if (message.kind === "question") names.answer(message.question);
+    else if (message.kind === "in-use") names.noteInUse(message.keys);
+    // The DNS thread suspects a stall. From a message handler, `setImmediate` alone would run before overdue timers.
+    else if (message.kind === "heartbeat-wanted") setTimeout(() => heartbeat.beatSoon());
+    else {
+      void addressesOf(message.host, message.turn)
+        .catch(() => undefined)
+        .then((addresses) => send({ kind: "addresses", id: message.id, addresses }));
+    }
+  });
+  return () => {
+    heartbeat.close();
+    names.close();
+    port.close();
+  };
+}
+
+/**
+ * Decides when the main thread tells the DNS thread that its cache may be served. That is normally every second. After
+ * a stall, however, the replica is stale until its peers' writes have arrived. A DNS reply cannot say so, and would be
+ * cached, so the DNS stays silent a little longer.
+ */
+class Heartbeat {
+  readonly #options: MainThreadChannelOptions;
+  readonly #send: () => void;
+  readonly #stopTicking: Stop = everySeconds(1, () => this.beatSoon());
+  #lastRunMs: number;
+  #stallEndedMs = -Infinity;
+  #nextCheck: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(options: MainThreadChannelOptions, send: () => void) {
+    this.#options = options;
+    this.#send = send;
+    this.#lastRunMs = options.nowMs();
+  }
+
+  /** Some updates come from timers that became overdue during a stall, and `setImmediate` lets those run first. */
+  beatSoon(): void {
+    setImmediate(() => this.#beatOrWait());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stopTicking();
+    clearTimeout(this.#nextCheck);
+  }
+
+  #beatOrWait(): void {
+    if (this.#isClosed) return;
+    clearTimeout(this.#nextCheck);
+    const nowMs = this.#options.nowMs();
+    if (nowMs - this.#lastRunMs >= STALLED_AFTER_MS) this.#stallEndedMs = nowMs;
+    this.#lastRunMs = nowMs;
+    const mayWait = nowMs - this.#stallEndedMs < CATCH_UP_MS_MAX;
+    if (mayWait && this.#options.isCatchingUp?.() === true)
+      this.#nextCheck = setTimeout(() => this.beatSoon(), CATCH_UP_CHECK_EVERY_MS);
+    else this.#send();
+  }
 }

@@ -9,8 +9,6 @@ import { monotonicMs } from "@patina/system";
 import { DnsServer } from "./dns-server.js";
 import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
 
-// Two cells of memory are shared with the main thread. `isOff` is 1 while DNS is switched off, and `leftOut` counts
-// the machines that were omitted from responses, for a metric.
 const { isOff, leftOut, ...setup } = workerData as DnsThreadData;
 const tell = (event: DnsThreadEvent): void => parentPort?.postMessage(event);
 

@@ -65,7 +65,6 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     });
     if (config.dns === undefined) return;
     const { address, domain, ttl_seconds: configuredTtl } = config.dns;
-    // Without a configured TTL, `consulTtlSeconds` stays undefined. The server then uses 0, which is Consul's default.
     const lifetimes = { ttlSeconds: configuredTtl ?? TTL_SECONDS, consulTtlSeconds: configuredTtl };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
@@ -79,7 +78,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
         rules: { ...endpointRules, addressColumn, only },
         recordsMax: RECORDS_MAX,
       },
-      view, // Supplies the apps' machines.
+      view,
       nowMs: monotonicMs,
       isCatchingUp: () =>
         !daemon.replica.may("count-as-current") && daemon.members().some(({ state }) => isUpFor("presence", state)),
@@ -90,8 +89,6 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       isOff: () => isSwitchedOff("dns"),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
     });
-    // When an operator turns a router's DNS off or on with `patina switch`, pass the new value of `isOff` to the
-    // thread.
     onSwitched?.(() => thread.syncOffSwitch());
     daemon.onStop(async () => thread.close());
   },

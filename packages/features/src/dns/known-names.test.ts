@@ -3,7 +3,7 @@ import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import { KnownNames } from "./known-names.js";
 import { caseSensitiveKey, type ToDnsThread } from "./protocol.js";
-import type { Query } from "./query.js";
+import type { Query } from "./wire.js";
 
 test("a name whose key changes is reported under its new key", () => {
   const { port1: main, port2: port } = new MessageChannel();

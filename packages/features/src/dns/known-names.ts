@@ -7,7 +7,7 @@
  * 3. `find`, and after a miss `askMainThread`, which sends the main thread a question and calls back with the result.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import { MainThreadLookups } from "./main-thread-lookups.js";
+import type { Lookup } from "../host-names.js";
 import {
   caseSensitiveKey,
   type NameQuestion,
@@ -17,14 +17,20 @@ import {
   type ToDnsThread,
   type ToMainThread,
 } from "./protocol.js";
-import type { Query } from "./query.js";
-import { type ReportedName, UseReports } from "./use-reports.js";
-import type { Bytes } from "./wire.js";
+import type { Bytes, Query } from "./wire.js";
 
+/**
+ * Names in use are reported after this much time, or this many cache misses ("questions" to the main thread). That is
+ * well before the main thread would evict them, either as idle or to make room for a flood of new names.
+ */
+const REPORT_USE_EVERY = { ms: 5000, questions: 500 };
 /** The most distinct names that may be waiting for the main thread. Queries for further names get SERVFAIL. */
 const QUESTIONS_MAX = 10_000;
 
-export interface KnownName<Prepared> extends ReportedName {
+interface KnownName<Prepared> {
+  readonly key: Bytes;
+  /** The number of the latest report of use that lists this name, so that a report lists it only once. */
+  reportedIn: number | undefined;
   /** The round-robin positions, which put each machine first in turn. They survive changes to the app. */
   readonly rotationCounters: number[];
   /** The meaning as the JSON that the main thread sent. `#update` compares it to detect an unchanged meaning. */
@@ -50,8 +56,6 @@ export const WAIT_FAILED = null;
 export type Answered<Prepared> = KnownName<Prepared> | typeof WAIT_FAILED | undefined;
 
 export class KnownNames<Prepared> {
-  /** Lookups of machines' host names, which use the same message channel. */
-  readonly hostLookups = new MainThreadLookups((message) => this.#send(message));
   readonly #options: KnownNamesOptions<Prepared>;
   /**
    * The cache. The main thread chooses the keys, and says which entries to evict. DNS ignores case, so a key is
@@ -61,13 +65,18 @@ export class KnownNames<Prepared> {
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
   readonly #waitersByName = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
-  /** Reports cache hits to the main thread. Without the reports, that thread would evict a busy name as idle. */
-  readonly #useReports = new UseReports((message) => this.#send(message));
   /** Whether the last heartbeat said that other agents may have newer lists. */
   isOutdated = false;
   #heartbeatMs: number;
   /** True from the detection of a stall until the next heartbeat. */
   #hasStalled = false;
+  /** The cache hits to report. Without the reports, the main thread would evict even a busy name as idle. */
+  #nextReport = { number: 0, keys: [] as Bytes[] };
+  #questionsSinceReport = 0;
+  #lastReportMs = -Infinity;
+  /** The pending host name lookups, by id. */
+  readonly #lookups = new Map<number, (addresses: readonly string[] | undefined) => void>();
+  #lastLookupId = 0;
 
   constructor(options: KnownNamesOptions<Prepared>) {
     this.#options = options;
@@ -100,7 +109,10 @@ export class KnownNames<Prepared> {
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
     const cached = this.#names.get(lowerName) ?? this.#names.get(caseSensitiveKey(name));
     if (cached?.isCurrent !== true) return undefined;
-    this.#useReports.noteUse(cached);
+    if (cached.reportedIn !== this.#nextReport.number) {
+      cached.reportedIn = this.#nextReport.number;
+      this.#nextReport.keys.push(cached.key);
+    }
     return cached;
   }
 
@@ -114,8 +126,21 @@ export class KnownNames<Prepared> {
     if (this.#waitersByName.size >= QUESTIONS_MAX) return done(WAIT_FAILED);
     this.#waitersByName.set(question.name, [done]);
     this.#send({ kind: "question", question });
-    this.#useReports.noteQuestion(this.#heartbeatMs);
+    if (++this.#questionsSinceReport >= REPORT_USE_EVERY.questions) this.#reportUse();
   }
+
+  /**
+   * Has the main thread look up a host name, because that thread shares the system's resolver fairly between all
+   * features.
+   */
+  readonly lookUpHost: Lookup = async (host, turn) => {
+    const id = ++this.#lastLookupId;
+    this.#send({ kind: "lookup", id, host, turn });
+    const addresses = await new Promise<readonly string[] | undefined>((resolve) => this.#lookups.set(id, resolve));
+    this.#lookups.delete(id);
+    if (addresses === undefined) throw new Error(`cannot look up ${host}`);
+    return addresses.map((address) => ({ address }));
+  };
 
   #send(message: ToMainThread): void {
     this.#options.port.postMessage(message);
@@ -123,14 +148,14 @@ export class KnownNames<Prepared> {
 
   #onMessage(message: ToDnsThread): void {
     if (message.kind === "names") this.#onNames(message);
-    else if (message.kind === "addresses") this.hostLookups.onResult(message.id, message.addresses);
+    else if (message.kind === "addresses") this.#lookups.get(message.id)?.(message.addresses);
     else this.#onHeartbeat(message.isOutdated === true);
   }
 
   #onHeartbeat(isOutdated: boolean): void {
     this.isOutdated = isOutdated;
     this.#heartbeatMs = this.#options.nowMs();
-    this.#useReports.reportIfDue(this.#heartbeatMs);
+    if (this.#heartbeatMs - this.#lastReportMs >= REPORT_USE_EVERY.ms) this.#reportUse();
     if (this.#hasStalled) this.#options.onResumed();
     this.#hasStalled = false;
   }
@@ -141,7 +166,6 @@ export class KnownNames<Prepared> {
     // A null state evicts an entry. Evict only now, because `#update` may copy the counters of an entry that it
     // replaces.
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
-    // Each answer gives the cache key under which its result is now stored, or null if the lookup has failed.
     for (const [name, key] of answers) {
       const waiting = this.#waitersByName.get(name) ?? [];
       this.#waitersByName.delete(name);
@@ -158,7 +182,15 @@ export class KnownNames<Prepared> {
     const predecessor = before ?? this.#names.get(caseSensitiveKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-    const reportedIn = before?.reportedIn; // `#useReports` uses this field to list a key only once per report.
+    const reportedIn = before?.reportedIn;
     this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn });
+  }
+
+  #reportUse(): void {
+    const { number, keys } = this.#nextReport;
+    if (keys.length > 0) this.#send({ kind: "in-use", keys });
+    this.#nextReport = { number: number + 1, keys: [] };
+    this.#questionsSinceReport = 0;
+    this.#lastReportMs = this.#heartbeatMs;
   }
 }

@@ -2,19 +2,25 @@
  * Resolves DNS names on the main thread for the DNS thread, which caches the results and answers the clients.
  *
  * 1. A client first queries `web.internal`, so the DNS thread sends a question. `answer` reads a snapshot of the app
- *    `web` from the view (the agent's cache of apps), and sends back the name's "meaning", such as a list of machines.
+ *    `web` from the view, and sends back the name's "meaning", such as a list of machines.
  * 2. The snapshot becomes one of the name's `dependencies`. When `web` changes, `#onAppChanged` invalidates the name.
  * 3. `#refresh` resolves the name again in the background, and sends the new meaning.
+ *
+ * The DNS thread serves a current name by itself. For an outdated name, each query has to ask the main thread, which
+ * may be waiting for the disk, so the refresh comes as soon as possible. `flush` sends all updates in one message.
  */
 import { AppError } from "@patina/base";
-import { type AppChangeKind, type AppSnapshot, defaultViewConfig } from "@patina/view";
-import { NameSync, type NameSyncOptions } from "./name-sync.js";
-import { type Meaning, type NameOptions, NameResolution } from "./names.js";
-import { caseSensitiveKey, type NameQuestion, type SentMeaning } from "./protocol.js";
+import { type AppChangeKind, type AppSnapshot, defaultViewConfig, type View } from "@patina/view";
+import { type Meaning, type NameOptions, resolveName } from "./names.js";
+import { caseSensitiveKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.js";
 import { type PublishedName, PublishedNames } from "./published-names.js";
+import { RefreshScheduler } from "./refresh-scheduler.js";
 import type { Bytes } from "./wire.js";
 
-export interface PublisherOptions extends NameOptions, NameSyncOptions {
+export interface PublisherOptions extends NameOptions {
+  /** The view's clock. */
+  readonly nowMs: () => number;
+  readonly send: (message: ToDnsThread) => void;
   readonly onFault: (thrown: unknown) => void;
 }
 
@@ -25,6 +31,8 @@ const WAITING_MAX = 1024;
  * can mean the app `web.fra` or the app `web` in fra, and each app may be tried in two spellings.
  */
 const WAITS_MAX = 5;
+/** The shortest interval between checks for expired names, because each check scans all names that can expire. */
+const EXPIRY_STEP_MS = 50;
 const PENDING_RETRY_MS = 250;
 
 /** Names the app whose data has to arrive before a name can be resolved. */
@@ -33,23 +41,32 @@ type Pending = Extract<Meaning, { kind: "pending" }>;
 export class NamePublisher {
   readonly #options: PublisherOptions;
   readonly #names = new PublishedNames((name) => this.#onRemoved(name));
-  /**
-   * Controls the DNS thread's cache. `invalidate` stops the thread from serving a name, and schedules `#refresh` for
-   * that name. `markCurrentIfLatest` lets the thread serve the name again.
-   */
-  readonly #dnsThread: NameSync;
+  readonly #refreshes: RefreshScheduler;
+  /** An app's data may be valid only for a while, so these names must be resolved again even without a change. */
+  readonly #expiresAtMs = new Map<PublishedName, number>();
+  #nextExpiryCheckMs = Infinity;
+  /** Updates of one name are merged: a name that is evicted and then added again is sent only as added. */
+  #unsentStates = new Map<Bytes, NameState | null>();
+  #unsentAnswers: [name: Bytes, key: Bytes | null][] = [];
+  #regionsAtLastFlush: View["regions"];
+  /** True while a flush is scheduled or running, so that `#flushSoon` does not schedule another. */
+  #isFlushDue = false;
   #waitingQuestions = 0;
   #isClosed = false;
 
   constructor(options: PublisherOptions) {
     this.#options = options;
-    this.#dnsThread = new NameSync(options, this.#names, (name) => this.#refresh(name));
+    this.#regionsAtLastFlush = options.view.regions;
+    this.#refreshes = new RefreshScheduler(
+      options.nowMs,
+      (name) => this.#refresh(name),
+      () => this.#flushSoon(),
+    );
   }
 
   /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
   answer(question: NameQuestion, waits = 0): void {
     if (this.#isClosed) return;
-    // There are two limits: on how often this question has waited, and on how many questions are waiting now.
     const mayWait = (): boolean => waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX;
     let resolved: PublishedName | undefined; // If this stays undefined, the client gets SERVFAIL.
     try {
@@ -59,7 +76,8 @@ export class NamePublisher {
     } catch (thrown) {
       this.#reportIfUnexpected(thrown);
     }
-    this.#dnsThread.reply(question.name, resolved);
+    this.#unsentAnswers.push([question.name, resolved?.key ?? null]);
+    this.#flushSoon();
   }
 
   /** Records that clients are still querying these names, so that the view stays subscribed to their apps. */
@@ -73,26 +91,40 @@ export class NamePublisher {
 
   /** Sends everything that the DNS thread does not know yet. */
   flush(): void {
-    this.#dnsThread.flush();
+    if (this.#isClosed) return;
+    this.#isFlushDue = true;
+    const { regions } = this.#options.view;
+    const nowMs = this.#options.nowMs();
+    // A new region can change any name: once fra exists, `web.fra` may mean the app `web` in fra.
+    if (regions !== this.#regionsAtLastFlush) for (const name of this.#names.all()) this.#invalidate(name);
+    this.#regionsAtLastFlush = regions;
+    this.#invalidateExpired(nowMs);
+    this.#refreshes.refreshDuringFlush();
+    if (this.#unsentStates.size + this.#unsentAnswers.length > 0) {
+      this.#options.send({ kind: "names", states: this.#unsentStates, answers: this.#unsentAnswers });
+      this.#unsentStates = new Map();
+      this.#unsentAnswers = [];
+    }
+    this.#isFlushDue = false;
+    this.#refreshes.planNextStep(this.#nextExpiryCheckMs);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#dnsThread.close();
+    this.#refreshes.close();
     this.#names.clear();
   }
 
   /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
   #getCachedOrResolve(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
-    // A name is cached in lower case, or under its exact spelling if its case matters.
     const cached = this.#names.get(question.lowerName) ?? this.#names.get(caseSensitiveKey(question.name));
     const isUnchanged =
       cached?.regions === this.#options.view.regions &&
       cached.dependencies.every((snapshot) => snapshot.touchAndCheckServable(nowMs));
     if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs);
     cached.askedMs = nowMs;
-    this.#dnsThread.markCurrentIfLatest(cached);
+    this.#markCurrentIfLatest(cached);
     return cached;
   }
 
@@ -101,13 +133,13 @@ export class NamePublisher {
       this.#waitingQuestions--;
       this.answer(question, waits + 1);
     };
-    this.#options.view.whenLoaded(app, answerAgain, need); // Calls back once the app is no longer pending.
+    this.#options.view.whenLoaded(app, answerAgain, need);
     this.#waitingQuestions++;
   }
 
   /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
   #resolveAndSend(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
-    const { meaning, dependencies, dependsOnCase } = new NameResolution(question.labels, this.#options);
+    const { meaning, dependencies, dependsOnCase } = resolveName(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
     const sent = forDnsThread(meaning, question, dependencies);
     const hasRecords = meaning.kind === "exists" && meaning.places.length > 0;
@@ -122,12 +154,13 @@ export class NamePublisher {
       machines: countMachines(dependencies),
       listener: (change) => this.#onAppChanged(name, change, hasRecords),
       askedMs,
-      isCurrent: false, // `#dnsThread` sets this flag while the name may be served.
+      isCurrent: false,
     };
     if (before !== undefined) this.#names.delete(before.key);
     this.#names.add(name, meaning.kind);
     for (const snapshot of dependencies) snapshot.dependents.add(name.listener);
-    this.#dnsThread.add(name, sent);
+    this.#unsentStates.set(name.key, { meaning: JSON.stringify(sent), isCurrent: false });
+    this.#markCurrentIfLatest(name);
     return name;
   }
 
@@ -137,8 +170,9 @@ export class NamePublisher {
     // serving the records. Otherwise, during a bulk load, queries would constantly wait for the busy main thread. A
     // name without records is still invalidated, because a stale agent must not claim that an app has no machines.
     const areRecordsStillValid = change === "age" && hasRecords;
-    if (areRecordsStillValid) this.#dnsThread.refreshWhileServing(name);
-    else this.#dnsThread.invalidate(name);
+    if (!areRecordsStillValid) return this.#invalidate(name);
+    this.#refreshes.add(name);
+    this.#flushSoon();
   }
 
   /** Resolves an outdated name again in the background. A refresh does not keep the name's apps subscribed. */
@@ -151,9 +185,12 @@ export class NamePublisher {
       // A snapshot is renewed, and stays the latest, if the app has changed only in columns that no caller needs.
       const isUnaffected =
         name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.renewAndCheckLatest(nowMs()));
-      if (isUnaffected) return this.#dnsThread.markCurrentIfLatest(name);
+      if (isUnaffected) return this.#markCurrentIfLatest(name);
       const found = view.inBackground(() => this.#resolveAndSend(name.question, name, name.askedMs));
-      if (isPending(found) && this.#names.includes(name)) this.#dnsThread.retryAt(name, nowMs() + PENDING_RETRY_MS);
+      if (isPending(found) && this.#names.includes(name)) {
+        this.#setState(name, "outdated");
+        this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
+      }
     } catch (thrown) {
       this.#names.delete(name.key);
       this.#reportIfUnexpected(thrown);
@@ -162,12 +199,66 @@ export class NamePublisher {
 
   #onRemoved(name: PublishedName): void {
     for (const snapshot of name.dependencies) snapshot.dependents.delete(name.listener);
-    this.#dnsThread.evict(name);
+    this.#refreshes.delete(name);
+    this.#expiresAtMs.delete(name);
+    this.#unsentStates.set(name.key, null);
+    this.#flushSoon();
   }
 
   /** Reports unexpected errors. An `AppError` is expected here, and only means that the view is full. */
   #reportIfUnexpected(thrown: unknown): void {
     if (!(thrown instanceof AppError)) this.#options.onFault(thrown);
+  }
+
+  /** If the name was not resolved from its apps' latest snapshots (`dependencies`), it becomes outdated instead. */
+  #markCurrentIfLatest(name: PublishedName): void {
+    const nowMs = this.#options.nowMs();
+    // For a moment after a very large app changes, the view still returns the previous snapshot. That is good enough
+    // for the queries that are waiting now, but must not be served from the cache afterwards.
+    if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.#invalidate(name);
+    this.#refreshes.delete(name);
+    this.#expireAt(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
+    this.#setState(name, "current");
+  }
+
+  /** Marks a name as outdated. The refresh is only queued, because the app's change may still be half applied. */
+  #invalidate(name: PublishedName): void {
+    this.#refreshes.add(name);
+    this.#expiresAtMs.delete(name);
+    this.#setState(name, "outdated");
+  }
+
+  #setState(name: PublishedName, state: "current" | "outdated"): void {
+    const isCurrent = state === "current";
+    if (name.isCurrent !== isCurrent)
+      this.#unsentStates.set(name.key, { meaning: this.#unsentStates.get(name.key)?.meaning, isCurrent });
+    name.isCurrent = isCurrent;
+    this.#flushSoon();
+  }
+
+  #expireAt(name: PublishedName, atMs: number): void {
+    if (atMs !== Infinity) this.#expiresAtMs.set(name, atMs);
+    this.#nextExpiryCheckMs = Math.min(this.#nextExpiryCheckMs, atMs);
+  }
+
+  #invalidateExpired(nowMs: number): void {
+    if (nowMs < this.#nextExpiryCheckMs) return;
+    let earliestMs = Infinity;
+    for (const [name, atMs] of this.#expiresAtMs) {
+      if (atMs <= nowMs) this.#invalidate(name);
+      else earliestMs = Math.min(earliestMs, atMs);
+    }
+    this.#nextExpiryCheckMs = Math.max(earliestMs, nowMs + EXPIRY_STEP_MS);
+  }
+
+  /**
+   * Schedules a flush in a microtask, so that a client that writes and then queries never gets the old records. The
+   * microtask sends the update before the agent acknowledges the write, and the DNS thread reads all updates before it
+   * answers the query.
+   */
+  #flushSoon(): void {
+    if (!this.#isFlushDue) queueMicrotask(() => this.flush());
+    this.#isFlushDue = true;
   }
 }
 

@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { monotonicMs } from "@patina/system";
 import { streamDecode } from "dns-packet";
 import { expect, test } from "vitest";
-import { DelayedReplies } from "./delayed-replies.js";
+import { DelayedReplies } from "./dns-server.js";
 import { questionFor, Tiers } from "./testing/tiers.js";
 
 /** Returns once the main thread has resumed after a stall, and has repeatedly found its replica behind. */

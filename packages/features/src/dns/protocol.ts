@@ -5,12 +5,10 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode } from "@patina/base";
+import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import type { LookupTurn } from "../host-names.js";
-import type { Labels } from "./names.js";
-import type { Query } from "./query.js";
-import type { Places } from "./records.js";
-import type { Bytes } from "./wire.js";
-import type { DnsConfig } from "./zone.js";
+import type { Weighted } from "./weights.js";
+import type { Bytes, Query } from "./wire.js";
 
 /**
  * The main thread counts as stalled after this long without a heartbeat. A disk snapshot causes a shorter pause than
@@ -18,13 +16,53 @@ import type { DnsConfig } from "./zone.js";
  */
 export const STALLED_AFTER_MS = 8000;
 
+export interface DnsConfig {
+  /** The server's domain, in lower case and without a trailing dot. */
+  readonly domain: string;
+  /** How long resolvers may cache an answer. */
+  readonly ttlSeconds: number;
+  /** The TTL for names under `consul`. It defaults to 0 as in Consul, whose users move tags such as `primary`. */
+  readonly consulTtlSeconds?: number | undefined;
+  /**
+   * Whether names that only Consul can resolve get SERVFAIL, so that resolvers try their next server. The drawback is
+   * that musl stops going through its search list after SERVFAIL.
+   */
+  readonly defersToConsul?: boolean;
+  /** The rules that decide which machines are endpoints. */
+  readonly rules: EndpointRules;
+  /** The most records in one response. */
+  readonly recordsMax: number;
+}
+
+/**
+ * A name's labels in front of each domain, as spelt in the query. A field is undefined if the name is outside that
+ * domain. If the agent's own domain is `internal`, `web.iad.internal` gives
+ * `{ own: ["web", "iad"], consul: undefined }`.
+ */
+export interface Labels {
+  readonly own: readonly string[] | undefined;
+  readonly consul: readonly string[] | undefined;
+}
+
 export interface NameQuestion extends Pick<Query, "name" | "lowerName"> {
   readonly labels: Labels;
 }
 
+export interface RegionTargets {
+  readonly machines: readonly (Pick<Endpoint, "host" | "port"> & Weighted)[];
+  /**
+   * The region's capacity slots, which are its relative share of the traffic. If unset, the regions do not split the
+   * traffic, and a region's position in the list becomes the priority of its SRV records.
+   */
+  readonly seats?: number;
+}
+
+/** A name's machines, grouped by region with the nearest first. */
+export type Places = readonly RegionTargets[];
+
 /**
- * `places` lists the app's machines by region. A name is `unknown` if a region that might have the app is unreachable,
- * and `unsupported` if only Consul could resolve it.
+ * A name is `unknown` if a region that might have the app is unreachable, and `unsupported` if only Consul could
+ * resolve it.
  */
 export type SentMeaning =
   | { readonly kind: "exists"; readonly app: string; readonly places: Places; readonly isConsulName: boolean }

@@ -1,7 +1,6 @@
 /**
- * The DNS server has its own thread, which answers from a cache of names such as `web.internal`. The main thread must
- * update that cache when the app `web` changes, so it records here which names it has sent ("published"), and what each
- * depends on. A name that is removed here is evicted there too, so the limits below bound both caches.
+ * Records which names the main thread has sent to the DNS thread's cache, and what each depends on. A name that is
+ * removed here is evicted there too, so the limits below bound both caches.
  */
 import type { AppChangeKind, AppSnapshot, View } from "@patina/view";
 import { LRUCache } from "lru-cache";
@@ -21,7 +20,7 @@ const ABSENT_NAMES_MAX = 2000;
 export interface PublishedName {
   readonly key: Bytes;
   readonly question: NameQuestion;
-  /** The snapshots from which the name was resolved. They come from the view, the agent's cache of apps. */
+  /** The snapshots from which the name was resolved. */
   readonly dependencies: readonly AppSnapshot[];
   /** The regions that were known when the name was resolved. */
   readonly regions: View["regions"];

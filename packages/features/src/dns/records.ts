@@ -2,29 +2,14 @@
  * Encodes the machines of one DNS name as A, AAAA and SRV records, of which a selection is later copied into each
  * response. Each record type is encoded on its first query and cached. Machines may be registered by host name instead
  * of IP address, and the records are encoded again whenever such a name resolves to different addresses.
- *
- * Encoded data (`Bytes`) is a string with one character per byte, so `+` joins the parts of a record.
  */
 import { isIP } from "node:net";
-import type { Endpoint } from "@patina/endpoints";
+import type { Rng } from "@patina/base";
 import type { HostNames } from "../host-names.js";
-import { MachineHosts } from "./machine-hosts.js";
-import { Rotation } from "./selection.js";
+import type { Places } from "./protocol.js";
 import { FULL_SRV_WEIGHT, type Weighted } from "./weights.js";
-import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, encodeRecord, TYPE, u16 } from "./wire.js";
-import type { Zone } from "./zone.js";
-
-export interface RegionTargets {
-  readonly machines: readonly (Pick<Endpoint, "host" | "port"> & Weighted)[];
-  /**
-   * The region's capacity slots, which are its relative share of the traffic. If unset, the regions do not split the
-   * traffic, and a region's position in the list becomes the priority of its SRV records.
-   */
-  readonly seats?: number;
-}
-
-/** A name's machines, grouped by region with the nearest first. */
-export type Places = readonly RegionTargets[];
+import { addressType, type Bytes, encodeAddress, encodeName, encodeRecord, QUESTION_NAME, TYPE, u16 } from "./wire.js";
+import type { Zone } from "./zones.js";
 
 export interface AddressSet {
   readonly byRegion: readonly Rotation<Bytes>[];
@@ -60,6 +45,9 @@ export interface SrvRecordSet {
 /** The target's offset in an SRV record. It follows the name, type, class, TTL, length, priority, weight and port. */
 export const SRV_TARGET_AT = 18;
 const SRV_WEIGHT_AT = 14;
+
+/** How often a queried name checks whether its machines' host names are due for another lookup. */
+const HOSTS_CHECK_EVERY_MS = 1000;
 
 let lastSetId = 0;
 
@@ -177,6 +165,44 @@ export class Records {
   }
 }
 
+/**
+ * Tracks the addresses of one DNS name's machines that are registered by host name, so that the name's records are
+ * encoded again only when an address changes.
+ */
+class MachineHosts {
+  readonly #app: string;
+  readonly #cache: HostNames;
+  /** The addresses of each host name, as of the last check. */
+  readonly addresses: Map<string, readonly Bytes[]>;
+  /** The cache's change counter at the last check. */
+  #checkedEdition: number | undefined;
+  #nextCheckMs = -Infinity;
+  pendingHostLookups: Promise<unknown> | undefined;
+
+  constructor(app: string, names: readonly string[], cache: HostNames) {
+    this.#app = app;
+    this.#cache = cache;
+    this.addresses = new Map(names.map((name) => [name, cache.addressesOf(name, app)]));
+    this.pendingHostLookups = cache.pendingFirstLookups(names)?.then(() => (this.pendingHostLookups = undefined));
+  }
+
+  /** Picks up new lookup results, and returns whether any address has changed. */
+  refresh(nowMs: number): boolean {
+    if (this.#checkedEdition === this.#cache.changeCount && nowMs < this.#nextCheckMs) return false;
+    this.#checkedEdition = this.#cache.changeCount;
+    this.#nextCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
+    let hasChanged = false;
+    for (const [name, before] of this.addresses) {
+      // This also starts a lookup if one is due. It returns the same array for as long as the addresses are unchanged.
+      const addresses = this.#cache.addressesOf(name, this.#app);
+      if (addresses === before) continue;
+      this.addresses.set(name, addresses);
+      hasChanged = true;
+    }
+    return hasChanged;
+  }
+}
+
 /** Returns a copy whose encoded SRV record has the given weight. */
 export function withSrvWeight(srv: SrvRecord, weight: number): SrvRecord {
   const { record: plain } = srv;
@@ -191,4 +217,40 @@ function firstOccurrenceFilter(): (text: string) => boolean {
     seen.add(text);
     return true;
   };
+}
+
+/**
+ * Orders records so that each machine comes first in turn, with the others in random order. Clients often use only the
+ * first record. With a purely random order, some of 40 machines would often never come first in 200 responses.
+ */
+export class Rotation<T> {
+  readonly #items: readonly T[];
+  /** Each response shuffles only as many entries as it needs, so that its cost does not grow with the app's size. */
+  readonly #pool: T[];
+
+  /** The items must be distinct. */
+  constructor(items: readonly T[]) {
+    this.#items = items;
+    this.#pool = [...items];
+  }
+
+  get size(): number {
+    return this.#items.length;
+  }
+
+  /** Returns up to `count` items. `turn` selects the first, and a partial Fisher-Yates shuffle draws the others. */
+  take(count: number, turn: number, rng: Pick<Rng, "u32">): T[] {
+    const pool = this.#pool;
+    const first = this.#items[turn % pool.length];
+    if (first === undefined) return [];
+    const taken: T[] = [first];
+    for (let at = 0; at < pool.length && taken.length < count; at++) {
+      const other = at + (rng.u32() % (pool.length - at));
+      const drawn = pool[other] as T;
+      pool[other] = pool[at] as T;
+      pool[at] = drawn;
+      if (drawn !== first) taken.push(drawn);
+    }
+    return taken;
+  }
 }

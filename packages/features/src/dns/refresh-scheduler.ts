@@ -9,11 +9,16 @@
  *   stalled, they are refreshed during flushes too.
  */
 import type { PublishedName } from "./published-names.js";
-import { RefreshQueue } from "./refresh-queue.js";
+
+interface RefreshBudget {
+  /** The fraction of the thread's time that the queue may use. */
+  readonly share: number;
+  /** Unused time is saved up to this amount, so that an occasional change is handled at once. */
+  readonly burstMs: number;
+}
 
 /** The most machines of a small app. Large apps have their own queue, so that they delay no write or small app. */
 const SMALL_MACHINES_MAX = 100;
-/** A queue may use this `share` of the thread's time, and may save up `burstMs` of unused time. */
 const SMALL_BUDGET = { share: 0.15, burstMs: 500 };
 const LARGE_BUDGET = { share: 0.05, burstMs: 100 };
 /**
@@ -25,12 +30,18 @@ const FLUSH_EVERY_MS = 1000;
 /** More than `gapMs` between two flushes counts as a stall. Steps then stay longer for `rememberedMs`. */
 const STALL = { gapMs: 1500, rememberedMs: 30_000 };
 
+/**
+ * The most that one step is charged. A longer step was probably a paused process, and must not block the queue for
+ * minutes.
+ */
+const CHARGED_MS_MAX = 250;
+
 export class RefreshScheduler {
   readonly #nowMs: () => number;
   readonly #refresh: (name: PublishedName) => void;
   readonly #requestFlush: () => void;
-  readonly #smallAppQueue: RefreshQueue<PublishedName>;
-  readonly #largeAppQueue: RefreshQueue<PublishedName>;
+  readonly #smallAppQueue: RefreshQueue;
+  readonly #largeAppQueue: RefreshQueue;
   #timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined;
   #lastFlushMs: number | undefined;
   #lastStallMs: number | undefined;
@@ -83,7 +94,43 @@ export class RefreshScheduler {
     clearTimeout(this.#timer?.handle);
   }
 
-  #queueFor({ machines }: PublishedName): RefreshQueue<PublishedName> {
+  #queueFor({ machines }: PublishedName): RefreshQueue {
     return machines > SMALL_MACHINES_MAX ? this.#largeAppQueue : this.#smallAppQueue;
+  }
+}
+
+/**
+ * A queue of background work that may use only a fixed fraction of the thread's time. It works like a token bucket:
+ * with a share of 0.1, for example, 10 ms of work uses up the budget of 100 ms.
+ */
+class RefreshQueue {
+  readonly items = new Set<PublishedName>();
+  readonly #budget: RefreshBudget;
+  readonly #nowMs: () => number;
+  /** The time at which the budget will have covered all the work done so far. */
+  #paidAtMs = -Infinity;
+
+  constructor(budget: RefreshBudget, nowMs: () => number) {
+    this.#budget = budget;
+    this.#nowMs = nowMs;
+  }
+
+  /** When the next step may run. Infinite if there is nothing to do. */
+  get dueMs(): number {
+    // The queue may run ahead of its budget by the time that it takes to earn one burst.
+    return this.items.size === 0 ? Infinity : this.#paidAtMs - this.#budget.burstMs / this.#budget.share;
+  }
+
+  /** If the budget allows, processes items for about `stepMs`, and always at least one. */
+  step(stepMs: number, work: (item: PublishedName) => void): void {
+    const beganMs = this.#nowMs();
+    if (beganMs < this.dueMs) return;
+    for (const item of this.items) {
+      this.items.delete(item);
+      work(item);
+      if (this.#nowMs() - beganMs >= stepMs) break;
+    }
+    const chargedMs = Math.min(CHARGED_MS_MAX, this.#nowMs() - beganMs);
+    this.#paidAtMs = Math.max(this.#paidAtMs, beganMs) + chargedMs / this.#budget.share;
   }
 }

@@ -5,14 +5,21 @@
  */
 import { HostNames } from "../host-names.js";
 import { type Answered, KnownNames, type KnownNamesOptions, WAIT_FAILED } from "./known-names.js";
-import { type ExistingName, MachineReplies } from "./machine-replies.js";
-import type { SentMeaning } from "./protocol.js";
-import type { Query } from "./query.js";
+import type { DnsConfig, SentMeaning } from "./protocol.js";
 import { Records } from "./records.js";
-import { CODE, type Reply, type Transport } from "./reply.js";
-import { ServedZones } from "./served-zones.js";
-import { CLASS, encodeAddress } from "./wire.js";
-import type { DnsConfig } from "./zone.js";
+import { RecordSelector } from "./selection.js";
+import {
+  answersAt,
+  CLASS,
+  CODE,
+  encodeAddress,
+  type Query,
+  type Reply,
+  roomFor,
+  type Transport,
+  TYPE,
+} from "./wire.js";
+import { ServedZones, type Zone } from "./zones.js";
 
 export interface ResponderOptions extends Omit<KnownNamesOptions<CachedName>, "prepare"> {
   readonly config: DnsConfig;
@@ -29,7 +36,12 @@ export interface Arrival {
   readonly self: string | undefined;
 }
 
-/** A name that is `absent` or `unknown`, or is `unsupported` because only Consul can resolve it. */
+interface ExistingName {
+  readonly kind: "exists";
+  readonly records: Records;
+  readonly zone: Zone;
+}
+
 type NotFound = Exclude<SentMeaning, { kind: "exists" }>;
 type CachedName = ExistingName | NotFound;
 
@@ -39,14 +51,16 @@ export type NameAnswer = Answered<CachedName>;
 /** A function that `respond` returns if data is missing. It calls the server's `retry` once the data has arrived. */
 type Wait = (retry: (fromMainThread?: NameAnswer) => void) => void;
 
+/** The query types whose replies list machines. */
+const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.ANY];
+
 export class Responder {
-  /** The cache. */
   readonly names: KnownNames<CachedName>;
   readonly #options: ResponderOptions;
   /** Resolves the hosts of machines that were registered with a name instead of an IP address. */
   readonly #machineHostNames: HostNames;
   readonly #zones: ServedZones;
-  readonly #machineReplies: MachineReplies;
+  readonly #selector: RecordSelector;
 
   constructor(options: ResponderOptions) {
     const { config, nowMs, onLeftOut } = options;
@@ -56,11 +70,11 @@ export class Responder {
       domain: config.domain,
       keepMs: config.ttlSeconds * 1000,
       nowMs,
-      lookup: this.names.hostLookups.lookup,
+      lookup: this.names.lookUpHost,
       encode: encodeAddress,
     });
     this.#zones = new ServedZones(config, this.#machineHostNames);
-    this.#machineReplies = new MachineReplies(config.recordsMax, onLeftOut, nowMs);
+    this.#selector = new RecordSelector(config.recordsMax, onLeftOut);
   }
 
   close(): void {
@@ -79,15 +93,47 @@ export class Responder {
     const entry = fromMainThread ?? this.names.find(query);
     if (entry === undefined) return this.#answerUncached(query, arrival);
     const cached: CachedName = entry.prepared;
-    if (cached.kind === "exists") return this.#machineReplies.reply(query, arrival, cached, entry.rotationCounters);
+    if (cached.kind === "exists") return this.#answerWithMachines(query, arrival, cached, entry.rotationCounters);
     return this.#answerNotFound(query, arrival, cached);
+  }
+
+  #answerWithMachines(
+    query: Query,
+    { transport, client }: Arrival,
+    { records, zone }: ExistingName,
+    rotationCounters: number[],
+  ): Reply | Wait {
+    const typeIndex = ROTATED_TYPES.indexOf(query.type);
+    if (typeIndex < 0) return zone.negativeReply(query, CODE.NOERROR);
+
+    // A machine that was registered with a host name has no address until that name has been looked up.
+    const { pendingHostLookups } = records;
+    if (pendingHostLookups !== undefined) return (retry) => void pendingHostLookups.then(() => retry());
+    records.refreshHostAddresses(this.#options.nowMs);
+
+    // Every query type has its own counter for each transport. Clients query A and AAAA in pairs, and retry over TCP
+    // after truncation, so a shared counter would keep skipping the same machines.
+    const counterIndex = transport === "datagram" ? typeIndex : ROTATED_TYPES.length + typeIndex;
+    const turn = rotationCounters[counterIndex] ?? this.#selector.firstTurn();
+    rotationCounters[counterIndex] = turn + 1;
+
+    const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
+    if (query.type === TYPE.SRV) {
+      const services = records.services();
+      if (services.count > 0) return this.#selector.services(services, client, layout);
+    } else {
+      const addresses = records.addresses(query.type);
+      if (addresses.count > 0) return this.#selector.addresses(addresses, layout);
+      // The host name lookups have failed. An empty response would wrongly claim that the machines have no address.
+      if (records.isUnresolved) return { code: CODE.SERVFAIL };
+    }
+    return zone.negativeReply(query, CODE.NOERROR);
   }
 
   #answerUncached(query: Query, { transport, self }: Arrival): Reply | Wait {
     // Some names need no app, and are answered at once, such as a zone's apex or an SRV record's target.
     const name = this.#zones.classify(query, transport, self);
     if (name.kind === "answered") return name.reply;
-    // Ask the main thread, and wait for its result.
     return (retry) =>
       this.names.askMainThread({ name: query.name, lowerName: query.lowerName, labels: name.labels }, retry);
   }

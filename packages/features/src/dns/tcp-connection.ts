@@ -5,8 +5,8 @@
  */
 import type { Socket } from "node:net";
 import { unmapped } from "@patina/system";
-import { MESSAGE_BYTES_MAX } from "./query.js";
 import type { Arrival } from "./responder.js";
+import { MESSAGE_BYTES_MAX } from "./wire.js";
 
 const LENGTH_BYTES = 2;
 const IDLE_MS = 5000;

@@ -1,6 +1,5 @@
 /**
- * Expresses a traffic split as SRV records, in a way that different proxies all follow. The split gives each region a
- * number of `seats`. One seat is one machine's worth of traffic.
+ * Expresses a traffic split as SRV records, in a way that different proxies all follow.
  *
  * Caddy counts records and ignores SRV weights, so each region gets records in proportion to its seats. Whole records
  * can only approximate the split. HAProxy does read SRV weights, so the weights correct the remaining error.

@@ -3,10 +3,18 @@ import * as dns from "dns-packet";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readQuery } from "./query.js";
-import { CODE, encodeReply } from "./reply.js";
+import {
+  addressType,
+  CODE,
+  decodeName,
+  encodeAddress,
+  encodeRecord,
+  encodeReply,
+  HEADER_BYTES,
+  QUESTION_NAME,
+  readQuery,
+} from "./wire.js";
 import { questionFor } from "./testing/tiers.js";
-import { addressType, decodeName, encodeAddress, HEADER_BYTES, QUESTION_NAME, encodeRecord } from "./wire.js";
 
 const canonical = (ip: string): string => new URL(`http://${ip.includes(":") ? `[${ip}]` : ip}`).host;
 

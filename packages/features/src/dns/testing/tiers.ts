@@ -31,11 +31,10 @@ import {
   type ViewConfig,
   WorkerSource,
 } from "@patina/view";
+import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
 import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.js";
-import { startDnsThread } from "../dns-thread.js";
-import { type MainThreadChannelOptions, serveNames } from "../main-thread-channel.js";
-import * as dns from "dns-packet";
+import { type MainThreadChannelOptions, serveNames, startDnsThread } from "../dns-thread.js";
 
 export const DOMAIN = "patina.internal";
 const THREAD = new URL("../../../dist/dns/dns.worker.js", import.meta.url);

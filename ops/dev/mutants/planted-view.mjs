@@ -235,7 +235,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a large app fills the line",
-    file: `${VIEW}/feed/window.ts`,
+    file: `${VIEW}/feed/paced-output.ts`,
     from: "const WINDOW_MIN = 2 * PIECE_CHARS;",
     to: "const WINDOW_MIN = 2000 * PIECE_CHARS;",
     test: LARGE,

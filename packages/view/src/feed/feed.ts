@@ -6,26 +6,27 @@
  * This class holds what all subscribers share. Each connection is served by its own `FeedReader`.
  */
 import { FeedReader } from "./feed-reader.js";
-import { RecentChanges } from "./recent-changes.js";
 import type { FeedOptions, FeedOutput } from "./source.js";
 import { Topics } from "./topics.js";
 import { Turns } from "./turns.js";
 
+/** This is longer than a subscriber needs to switch away from an unresponsive agent. */
+const RECENT_MS = 5000;
+/** If more apps have changed, only the most recent ones are reported, and the others wait for their normal turn. */
+const RECENT_APPS_MAX = 1000;
+
 export class Feed {
   readonly #options: FeedOptions;
   readonly #subscribers = new Set<FeedReader>();
-  /** Loads a changed app once for all its subscribers, and notifies them. */
   readonly #topics: Topics;
-  /** Lets the subscribers take turns at being served, so that none blocks the others. */
   readonly #turns: Turns;
-  /** The apps that have just changed. A subscriber that switches to this agent requests them first. */
-  readonly #recent: RecentChanges;
+  /** The time of each app's last change, with the oldest first. */
+  readonly #changedMs = new Map<string, number>();
 
   constructor(options: FeedOptions) {
     this.#options = options;
     this.#topics = new Topics(options);
     this.#turns = new Turns(options.clock);
-    this.#recent = new RecentChanges(options.clock);
   }
 
   /** Starts serving a subscriber that has just connected. `output` writes to its connection. */
@@ -34,7 +35,7 @@ export class Feed {
       options: this.#options,
       topics: this.#topics,
       turns: this.#turns,
-      recent: this.#recent,
+      recentApps: () => this.#recentApps(),
       output,
       onClosed: (closed) => this.#subscribers.delete(closed),
     });
@@ -44,7 +45,7 @@ export class Feed {
 
   /** Call it whenever an app changes at this agent. */
   changed(app: string): void {
-    this.#recent.note(app);
+    this.#noteRecent(app);
     this.#topics.changed(app);
   }
 
@@ -57,5 +58,22 @@ export class Feed {
   close(): void {
     for (const reader of this.#subscribers) reader.close();
     this.#topics.close();
+  }
+
+  #noteRecent(app: string): void {
+    this.#changedMs.delete(app);
+    this.#changedMs.set(app, this.#options.clock.monotonicMs());
+    // Delete half of the entries at once, because finding a map's first key gets slow after many deletions.
+    if (this.#changedMs.size > 2 * RECENT_APPS_MAX)
+      for (const old of [...this.#changedMs.keys()].slice(0, RECENT_APPS_MAX)) this.#changedMs.delete(old);
+  }
+
+  /**
+   * A subscriber that switches to this agent has to fetch all its apps again. It requests these apps first, because
+   * only they can differ from what it already has.
+   */
+  #recentApps(): string[] {
+    const fromMs = this.#options.clock.monotonicMs() - RECENT_MS;
+    return [...this.#changedMs].flatMap(([app, atMs]) => (atMs >= fromMs ? [app] : [])).slice(-RECENT_APPS_MAX);
   }
 }

@@ -1,7 +1,6 @@
 /**
- * The interfaces between a feed and its surroundings. A feed sends apps and their changes to subscribing agents. It
- * reads the apps from a `FeedSource`, which a regional agent or a router implements, and writes to each subscriber's
- * connection through a `FeedOutput`.
+ * The interfaces between a feed and its surroundings. A feed reads the apps from a `FeedSource`, which a regional agent
+ * or a router implements, and writes to each subscriber's connection through a `FeedOutput`.
  */
 import type { Clock } from "../clock.js";
 import type { AgentStatus, AnyPart, AppReply, KnownPlace } from "../wire/messages.js";

@@ -7,11 +7,38 @@
  * 3. `updateSince` takes the version that a subscriber was sent last, and returns a patch or the whole state.
  */
 import { messageOf } from "@patina/base";
-import type { AnyPart, AppReply } from "../wire/messages.js";
-import { hasAge, machineCount } from "../wire/parts.js";
+import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
+import { hasAge, legacyPart, machineCount, shortPart } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
-import type { FeedOptions, AppFormat } from "./source.js";
-import { type AppVersion, type OutgoingUpdate, TopicMessages } from "./topic-messages.js";
+import type { AppFormat, FeedOptions } from "./source.js";
+
+export interface TopicReader {
+  /**
+   * Reports that the app changed at `sinceMs`. The backlog reports changes oldest first. `isLate` marks a change that
+   * may be out of that order, because it has waited for a cooldown, or because `flush` has brought it forward.
+   */
+  queueChange(app: string, sinceMs: number, isLate: boolean): void;
+  /** Reports that the app's initial state may now be available. */
+  queueInitialState(app: string): void;
+}
+
+/** One version of the app's state. Each change that subscribers can see creates a new object. */
+export interface AppVersion {
+  reply: AppReply<AnyPart>;
+  /** True if subscribers store this version, so that the next version can be sent as a patch. */
+  readonly isBase: boolean;
+}
+
+/** One line of JSON, or for a long message one line per piece. The caller adds the line that ends the pieces. */
+type Text = string | readonly string[];
+
+interface OutgoingUpdate {
+  readonly text: Text;
+  /** The version that the subscriber has after this message. */
+  readonly version: AppVersion;
+  /** True if `version` is older than the app's present version, so that a patch has to follow. */
+  readonly isEarlier: boolean;
+}
 
 const LARGE_MACHINES_MIN = 33;
 /**
@@ -21,10 +48,15 @@ const LARGE_MACHINES_MIN = 33;
  */
 const BASE_MACHINES_MIN = { subscribedByName: 3, subscribedToAll: LARGE_MACHINES_MIN };
 
-export class Topic<Reader> {
+/** A longer line is split into pieces, so that other apps' updates can be sent in between. */
+export const PIECE_CHARS = 16 << 10;
+/** Subscribers that arrive within this time share the pieces of one version, even if the app changes meanwhile. */
+const PIECES_KEEP_MS = 10_000;
+
+export class Topic {
   readonly app: string;
   readonly format: AppFormat;
-  readonly readers = new Set<Reader>();
+  readonly readers = new Set<TopicReader>();
   /** How many of the `readers` have asked for this app by name. The others subscribe to all apps. */
   followers = 0;
   /** The time spent reading and serialising since `Topics` last reset it. It determines the app's rate limit. */
@@ -35,14 +67,21 @@ export class Topic<Reader> {
   /** The present version. Versions are compared by identity: a subscriber is up to date if it was sent this object. */
   #present: AppVersion | undefined;
   #lastReadAtMs = -Infinity;
-  /** Serialises patches and whole states, and caches the text if several subscribers need it. */
-  readonly #messages: TopicMessages;
+  /** The patches that lead to the present version, by the version from which they start. */
+  #cachedPatches: WeakMap<AppVersion, Text> | undefined;
+  /** The present version's whole state, which each new subscriber needs. */
+  #cachedWholeState: Text | undefined;
+  /**
+   * A whole state that is sent in pieces is costly to serialise. If a patch can bring it up to date, it is kept even
+   * after the app has changed. So if 100 workers subscribe to a large, busy app within seconds, all get the same whole
+   * state, and then a patch.
+   */
+  #cachedPieces: Pick<OutgoingUpdate, "text" | "version"> | undefined;
 
   constructor(app: string, format: AppFormat, options: FeedOptions) {
     this.app = app;
     this.format = format;
     this.#options = options;
-    this.#messages = new TopicMessages(app, format, options.clock);
   }
 
   /** False until the source has supplied its first reply, which may be a failure. */
@@ -87,9 +126,8 @@ export class Topic<Reader> {
     const beganMs = clock.monotonicMs();
     try {
       // A patch is possible only between two versions that the subscriber stores.
-      if (delivered?.isBase === true && present.isBase)
-        return this.#messages.patch(delivered, present, this.readers.size);
-      return this.#messages.wholeState(present, this.readers.size);
+      if (delivered?.isBase === true && present.isBase) return this.#patch(delivered, present);
+      return this.#wholeState(present);
     } catch (thrown) {
       // Serialising has failed. Make the failure the present version, and send that instead.
       const failed = this.#startFailedVersion(thrown);
@@ -138,7 +176,7 @@ export class Topic<Reader> {
       return;
     }
     const present = this.#startVersion({ reply, isBase: this.#isWorthPatching(state) });
-    if (previous.isBase && present.isBase) this.#messages.storePatch(previous, patch);
+    if (previous.isBase && present.isBase) this.#cachedPatches = new WeakMap([[previous, this.#serialise({ patch })]]);
   }
 
   #isWorthPatching(part: AnyPart): boolean {
@@ -153,7 +191,66 @@ export class Topic<Reader> {
 
   #startVersion(version: AppVersion): AppVersion {
     this.#present = version;
-    this.#messages.invalidate();
+    this.#cachedWholeState = undefined;
+    this.#cachedPatches = undefined;
     return version;
   }
+
+  /** Returns the patch from a subscriber's version to the present one, and caches it if there are other subscribers. */
+  #patch(from: AppVersion, present: AppVersion): OutgoingUpdate {
+    const text = this.#cachedPatches?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
+    if (this.readers.size > 1) {
+      this.#cachedPatches ??= new WeakMap();
+      this.#cachedPatches.set(from, text);
+    } else {
+      this.#cachedPatches = undefined; // The only subscriber is now up to date, so nobody needs a cached patch.
+    }
+    return { text, version: present, isEarlier: false };
+  }
+
+  /** Returns the message with the whole state, and caches it if there are other subscribers. */
+  #wholeState(present: AppVersion): OutgoingUpdate {
+    const shared = this.#cachedPieces;
+    if (shared !== undefined && present.isBase) return { ...shared, isEarlier: shared.version !== present };
+    const text = this.#cachedWholeState ?? this.#serialiseWholeState(present);
+    if (this.readers.size > 1) this.#cacheWholeState(present, text);
+    return { text, version: present, isEarlier: false };
+  }
+
+  #cacheWholeState(version: AppVersion, text: Text): void {
+    if (typeof text !== "string" && version.isBase) {
+      this.#cachedPieces = { text, version };
+      this.#options.clock.after(PIECES_KEEP_MS, () => (this.#cachedPieces = undefined));
+    } else {
+      this.#cachedWholeState = text;
+    }
+  }
+
+  #serialiseWholeState({ reply, isBase }: AppVersion): Text {
+    const { part, failure } = reply;
+    const fields = { part: part && inFormat(part, this.format), failure, base: isBase ? true : undefined };
+    return this.#serialise(fields);
+  }
+
+  /** Serialises the difference of two states. Equal states give an empty patch, as the subscriber expects a reply. */
+  #serialisePatch(before: AnyPart | undefined, after: AnyPart | undefined): Text {
+    const patch = before && after ? patchOf(before, after, this.format.columns) : undefined;
+    return this.#serialise({ patch: patch ?? {} });
+  }
+
+  /** Returns one line of JSON, or an array of pieces if the line is long. Subscribers of 0.2.0 always get one line. */
+  #serialise(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
+    const line = JSON.stringify({ app: this.app, ...fields });
+    if (line.length <= PIECE_CHARS || this.format.isLegacy) return line;
+    const pieces: string[] = [];
+    for (let at = 0; at < line.length; at += PIECE_CHARS)
+      pieces.push(JSON.stringify({ piece: this.app, text: line.slice(at, at + PIECE_CHARS) }));
+    return pieces;
+  }
+}
+
+/** Adapts a state for a subscriber of 0.2.0 (`isLegacy`), or reduces its rows to the subscriber's columns. */
+export function inFormat(part: AnyPart, { columns, isLegacy }: AppFormat): AnyPart {
+  if (isLegacy) return legacyPart(part);
+  return columns === undefined ? part : shortPart(part, columns);
 }

@@ -1,34 +1,30 @@
 /**
- * Decides when the agents that subscribe to an app at this agent (`readers`) hear of the app's changes. Subscribers
- * that want the app in the same format share a "topic", which reads the app from this agent's data once for all.
+ * Decides when the agents that subscribe to an app at this agent (`readers`) hear of the app's changes.
  *
  * Changes wait briefly, so that a deployment causes a few updates instead of one per machine. Most apps wait in one
  * shared queue, the backlog. An app whose last update was costly waits for a cooldown of its own, so that it does not
  * hold up the others. After either wait, `#passOnChange` reads the app and notifies the subscribers.
  */
 import { Backlog } from "../backlog.js";
-import { Cooldowns } from "./cooldowns.js";
-import type { FeedOptions, AppFormat } from "./source.js";
-import { Topic } from "./topic.js";
-
-export interface TopicReader {
-  /**
-   * Reports that the app changed at `sinceMs`. The backlog reports changes oldest first. `isLate` marks a change that
-   * may be out of that order, because it has waited for a cooldown, or because `flush` has brought it forward.
-   */
-  queueChange(app: string, sinceMs: number, isLate: boolean): void;
-  /** Reports that the app's initial state may now be available. */
-  queueInitialState(app: string): void;
-}
+import type { Clock } from "../clock.js";
+import type { AppFormat, FeedOptions } from "./source.js";
+import { Topic, type TopicReader } from "./topic.js";
 
 /** The estimated work that each subscriber adds to an update. */
 const READER_MS = 0.04;
+
+const COOLDOWN_FACTOR = 4;
+/** A shorter cooldown is skipped, because the feed pauses between its rounds of updates anyway. */
+const COOLDOWN_MIN_MS = 20;
+/** On an overloaded host all work is slow, so only an app that is really large gets a cooldown of seconds. */
+const COOLDOWN_MAX_MS = { usual: 400, large: 4000 };
+const LARGE_MACHINES = 5000;
 
 export class Topics {
   /** The subscribers to all apps. They hear of every app's changes, even without joining the app's topic. */
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
-  readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
+  readonly #byApp = new Map<string, readonly Topic[]>();
   readonly #backlog: Backlog;
   readonly #cooldowns: Cooldowns;
   /**
@@ -58,17 +54,16 @@ export class Topics {
     yield* this.#withheldSinceMs;
   }
 
-  join(app: string, format: AppFormat, reader: TopicReader): Topic<TopicReader> {
+  join(app: string, format: AppFormat, reader: TopicReader): Topic {
     const topics = this.#byApp.get(app) ?? [];
-    const topic =
-      topics.find((it) => it.format.key === format.key) ?? new Topic<TopicReader>(app, format, this.#options);
+    const topic = topics.find((it) => it.format.key === format.key) ?? new Topic(app, format, this.#options);
     const isNewTopic = topic.readers.size === 0;
     if (isNewTopic) this.#byApp.set(app, [...topics, topic]);
     topic.readers.add(reader);
     return topic;
   }
 
-  leave(topic: Topic<TopicReader>, reader: TopicReader): void {
+  leave(topic: Topic, reader: TopicReader): void {
     const wasLastSubscriber = topic.readers.delete(reader) && topic.readers.size === 0;
     if (!wasLastSubscriber) return;
     const others = this.#byApp.get(topic.app)?.filter((it) => it !== topic) ?? [];
@@ -84,9 +79,9 @@ export class Topics {
     // When a router receives an app's initial state from a region, that is reported as a change too. Subscribers that
     // are waiting for the initial state are notified at once.
     for (const topic of topics) {
-      if (!hasInitialState(topic)) for (const reader of topic.readers) reader.queueInitialState(app);
+      if (!topic.hasInitialState) for (const reader of topic.readers) reader.queueInitialState(app);
     }
-    const isUpdateWanted = this.listers.size > 0 || topics.some(hasInitialState);
+    const isUpdateWanted = this.listers.size > 0 || topics.some((topic) => topic.hasInitialState);
     if (!isUpdateWanted) return;
     if (this.#cooldowns.has(app)) this.#cooldowns.holdChange(app);
     else this.#backlog.add(app);
@@ -113,25 +108,75 @@ export class Topics {
     const topics = this.#byApp.get(app) ?? [];
     let workMs = 0;
     for (const topic of topics) {
-      if (hasInitialState(topic)) topic.read();
+      if (topic.hasInitialState) topic.read();
       for (const reader of topic.readers) reader.queueChange(app, sinceMs, isLate);
-      // `workedMs` is the time that the topic has spent reading and serialising since the previous update.
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
     this.#trackWithheld(app, topics, sinceMs);
     for (const reader of this.listers) reader.queueChange(app, sinceMs, isLate);
-    this.#cooldowns.noteUpdate(app, workMs, topics); // Starts a cooldown if the update was costly.
+    this.#cooldowns.noteUpdate(app, workMs, topics);
   }
 
   /** Records when the app became withheld, and deletes the record once the app can be read again. */
-  #trackWithheld(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
-    const isAppWithheld = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
+  #trackWithheld(app: string, topics: readonly Topic[], sinceMs: number): void {
+    const isAppWithheld = topics.some((topic) => topic.hasInitialState && topic.isWithheld);
     if (!isAppWithheld) this.#withheldSinceMs.delete(app);
     else if (!this.#withheldSinceMs.has(app)) this.#withheldSinceMs.set(app, sinceMs);
   }
 }
 
-function hasInitialState(topic: Topic<TopicReader>): boolean {
-  return topic.hasInitialState;
+/**
+ * Throttles the updates that an agent sends about a costly app. After an update that took 50 ms of work, the app cools
+ * down for 200 ms, and its changes are held until then, unless a subscriber demands them earlier. A large app that
+ * changes constantly thus slows only itself.
+ */
+class Cooldowns {
+  /** Each app that is cooling down, with the time of its first held change, or undefined if it has not changed. */
+  readonly heldSinceByApp = new Map<string, number | undefined>();
+  readonly #clock: Clock;
+  readonly #releaseChange: (app: string, heldSinceMs: number) => void;
+
+  constructor(clock: Clock, releaseChange: (app: string, heldSinceMs: number) => void) {
+    this.#clock = clock;
+    this.#releaseChange = releaseChange;
+  }
+
+  has(app: string): boolean {
+    return this.heldSinceByApp.has(app);
+  }
+
+  /** Call it after each update of an app. It starts a cooldown if the update was costly. */
+  noteUpdate(app: string, workMs: number, topics: readonly Topic[]): void {
+    if (this.has(app)) {
+      // A subscriber has demanded the held change early. The cooldown continues with its original timer.
+      this.heldSinceByApp.set(app, undefined);
+      return;
+    }
+    const cooldownMs = cooldownAfter(workMs, topics);
+    if (cooldownMs < COOLDOWN_MIN_MS) return;
+    this.heldSinceByApp.set(app, undefined);
+    this.#clock.after(cooldownMs, () => this.#end(app));
+  }
+
+  /** Call it when an app changes during its cooldown. */
+  holdChange(app: string): void {
+    const firstChangeMs = this.heldSinceByApp.get(app) ?? this.#clock.monotonicMs();
+    this.heldSinceByApp.set(app, firstChangeMs);
+  }
+
+  #end(app: string): void {
+    const heldSinceMs = this.heldSinceByApp.get(app);
+    this.heldSinceByApp.delete(app);
+    if (heldSinceMs !== undefined) this.#releaseChange(app, heldSinceMs);
+  }
+
+  clear(): void {
+    this.heldSinceByApp.clear();
+  }
+}
+
+function cooldownAfter(workMs: number, topics: readonly Topic[]): number {
+  const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
+  return Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
 }

@@ -93,7 +93,7 @@ export const PLANTED_GUARANTEES = [
   },
   {
     name: "traffic: a silent region never counts as lost",
-    file: "packages/view/src/link/contact.ts",
+    file: "packages/view/src/link/outages.ts",
     from: "if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs)",
     to: "if (nowMs - this.#unheardSinceMs < 1000 * this.#config.lostAfterMs)",
     test: "ops/e2e/src/placement/lost-region.timed.slow.test.ts",

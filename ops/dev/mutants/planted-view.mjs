@@ -102,7 +102,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a changed app waits for its turn at a new agent",
-    file: `${VIEW}/link/reply-handler.ts`,
+    file: `${VIEW}/link/link.ts`,
     from: "mirror.prioritize(answer.recent ?? []);",
     to: "mirror.prioritize([]);",
     test: LINK,
@@ -123,7 +123,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: an agent of a replaced generation is followed",
-    file: `${VIEW}/link/reply-handler.ts`,
+    file: `${VIEW}/link/link.ts`,
     from: "if (answer.generation < wanted) {",
     to: "if (answer.generation < wanted * 0) {",
     test: LINK,
@@ -137,7 +137,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: frozen agents are tried again before the others",
-    file: `${VIEW}/link/reply-handler.ts`,
+    file: `${VIEW}/link/link.ts`,
     from: "      peer.failedMs = nowMs;\n",
     to: "",
     test: LINK,
@@ -228,7 +228,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: the age of an answer hides a silent agent",
-    file: `${VIEW}/link/mirror-ages.ts`,
+    file: `${VIEW}/link/mirror.ts`,
     from: "nowMs - this.currentAtOf(entry)",
     to: "0 * (nowMs - this.currentAtOf(entry))",
     test: FLEETS,
@@ -242,7 +242,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a late app has the age of the others",
-    file: `${VIEW}/link/mirror-ages.ts`,
+    file: `${VIEW}/link/mirror.ts`,
     from: "staleSinceMs ?? lateSinceMs ??",
     to: "staleSinceMs ?? (lateSinceMs && undefined) ??",
     test: LARGE,

@@ -59,7 +59,7 @@ export { View } from "./view.js";
 export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";
 export { ThrottledApps } from "./watch/throttled-apps.js";
 export type { MirrorEntry } from "./link/mirror.js";
-export type { AskResult } from "./link/round.js";
+export type { AskResult } from "./link/rounds.js";
 export type { AppFormat, FeedSource } from "./feed/source.js";
 export { snapshotAgeFunction } from "./sources/snapshot-age.js";
 export { withLocalCorrections } from "./worker/amend.js";

@@ -19,7 +19,7 @@ export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
       if (queue.length === 1) clock.after(0, deliverQueued);
     };
 
-    // From the feed to the subscriber. The feed calls `send` with a line of JSON, and `take` with a state as an object.
+    // From the feed to the subscriber.
     const feedEnd = feed.open({
       send: (line) => enqueue(() => subscriber.onReply(JSON.parse(line) as WireReply<Part>)),
       take: (reply) => enqueue(() => subscriber.onReply(reply as WireReply<Part>)),

@@ -3,19 +3,20 @@
  * iad, its "primary". The primary sends `web`'s state (a "part") at once, and again after each change. On the wire,
  * subscribing is called `follow`, and unsubscribing is called `drop`.
  *
- * If the primary fails, the cached parts are still served, but are marked as stale: the inherited `markStale` sets an
- * entry's `staleSinceMs`. Every app is then requested from a new primary, whose reply clears that mark.
+ * If the primary fails, the cached parts are still served, but are marked as stale. Every app is then requested from a
+ * new primary, whose reply clears that mark.
  */
-import type { AppReply, LinkRequest } from "../wire/messages.js";
-import { AppRetries } from "./app-retries.js";
-import { type EntryAge, MirrorAges } from "./mirror-ages.js";
-import { Resumption } from "./resumption.js";
+import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
 
-export interface MirrorEntry<Part> extends EntryAge {
+export interface MirrorEntry<Part> {
   /** Undefined until the app's initial state arrives. */
   part: Part | undefined;
   /** Why the primary cannot send the app. `part` then keeps the last state that arrived. */
   failure: string | undefined;
+  /** The time up to which the app is current, if its updates have stopped. */
+  staleSinceMs: number | undefined;
+  /** The time up to which the app is current, if its updates still arrive but are `late`. */
+  lateSinceMs: number | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
   /** True if the app is subscribed by name (`subscribe`), and not only as one of all apps (`setSubscribedToAll`). */
@@ -50,37 +51,53 @@ export interface MirrorOptions<Part> {
   readonly merge?: (next: Part, before: PreviousPart<Part>) => Part;
 }
 
-export class Mirror<Part> extends MirrorAges {
+/**
+ * If at most this many apps have yet to arrive, these "stragglers" are probably large. The link then reports their ages
+ * one by one, instead of reporting its whole cache as old.
+ */
+const STRAGGLERS_MAX = 16;
+const RETRY_MIN_MS = 1000;
+const RETRY_MAX_MS = 16_000;
+
+export class Mirror<Part> {
   readonly #options: MirrorOptions<Part>;
-  protected readonly entries = new Map<string, MirrorEntry<Part>>();
+  readonly #entries = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #sendToPrimary: ((request: LinkRequest) => void) | undefined;
-  /** The queue of apps to request from a new primary. `finish(app)` makes room for the next request. */
-  protected readonly resumption: Resumption;
-  readonly #retries = new AppRetries((app) => this.#sendSubscribe(app));
+  readonly #retries = new Map<string, { readonly sinceMs: number; readonly pauseMs: number }>();
+  /** The apps that have yet to be requested from a new primary. */
+  #toRequest: string[] = [];
+  /** The apps that have been requested again, but have not arrived. */
+  readonly #inFlight = new Set<string>();
+  /** When the apps that have yet to arrive were last known to be current. Undefined once all have arrived. */
+  #interruptedAtMs: number | undefined;
+  /** The apps that the primary's last response listed as `late`. */
+  #reportedLateApps: readonly string[] = [];
+  /** How far each slow region is behind the rest of the cache. Undefined if the response listed no slow regions. */
+  #extraMsByRegion: ReadonlyMap<string, number> | undefined;
   #followsAllApps = false;
   /** The number of machines in all cached parts. */
   machines = 0;
   /** True once the subscription to all apps has delivered every app. */
   isWhole = false;
+  /** The primary has sent every change up to this time. */
+  currentAtMs = -Infinity;
 
   constructor(options: MirrorOptions<Part>) {
-    super();
     this.#options = options;
-    this.resumption = new Resumption(options.resumingMax, this.entries, (app) => this.#sendSubscribe(app));
   }
 
   get isInUse(): boolean {
-    return this.#followsAllApps || this.entries.size > 0;
+    return this.#followsAllApps || this.#entries.size > 0;
   }
 
   get(app: string): Readonly<MirrorEntry<Part>> | undefined {
-    return this.entries.get(app);
+    return this.#entries.get(app);
   }
 
   apps(): Iterable<string> {
-    return this.entries.keys();
+    return this.#entries.keys();
   }
 
   onChanged(listener: (app: string) => void): void {
@@ -95,7 +112,7 @@ export class Mirror<Part> extends MirrorAges {
 
   /** True only for a subscription by name that has exactly this choice of columns. */
   isSubscribed(app: string, wantsAllColumns: boolean): boolean {
-    const entry = this.entries.get(app);
+    const entry = this.#entries.get(app);
     if (entry?.isFollowed !== true) return false;
     const hasAllColumns = entry.rowsSinceMs !== undefined;
     return hasAllColumns === wantsAllColumns;
@@ -106,7 +123,7 @@ export class Mirror<Part> extends MirrorAges {
    * until the new format arrives.
    */
   subscribe(app: string, wantsAllColumns: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
-    const entry = this.entries.get(app) ?? this.#add(app, nowMs);
+    const entry = this.#entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
     entry.rowsSinceMs = wantsAllColumns ? nowMs : undefined;
     // Copy the saved fields. The part goes through `#setPartAndCount`, which keeps `machines` correct.
@@ -119,13 +136,13 @@ export class Mirror<Part> extends MirrorAges {
 
   /** Ends a subscription by name. The app stays cached if the subscription to all apps covers it. */
   unsubscribe(app: string): void {
-    const entry = this.entries.get(app);
+    const entry = this.#entries.get(app);
     if (entry?.isFollowed !== true) return;
     entry.isFollowed = false;
     this.#retries.delete(app);
     this.#options.sendToBothPrimaries({ drop: app });
     this.#forgetUnlessWanted(app, entry);
-    this.resumption.finish(app);
+    if (this.#inFlight.delete(app)) this.#requestMore();
   }
 
   setSubscribedToAll(isAll: boolean): void {
@@ -134,7 +151,7 @@ export class Mirror<Part> extends MirrorAges {
     this.isWhole = false;
     if (isAll) this.#sendToPrimary?.({ all: true });
     else this.#options.sendToBothPrimaries({ all: false });
-    for (const [app, entry] of this.entries) this.#forgetUnlessWanted(app, entry);
+    for (const [app, entry] of this.#entries) this.#forgetUnlessWanted(app, entry);
   }
 
   #add(app: string, nowMs: number): MirrorEntry<Part> {
@@ -147,7 +164,7 @@ export class Mirror<Part> extends MirrorAges {
       isFollowed: false,
       rowsSinceMs: undefined,
     };
-    this.entries.set(app, entry);
+    this.#entries.set(app, entry);
     return entry;
   }
 
@@ -157,11 +174,11 @@ export class Mirror<Part> extends MirrorAges {
     const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
     if (belongsInListOfAllApps) return;
     this.#setPartAndCount(entry, undefined);
-    this.entries.delete(app);
+    this.#entries.delete(app);
   }
 
   #sendSubscribe(app: string): void {
-    const wantsAllColumns = this.entries.get(app)?.rowsSinceMs !== undefined;
+    const wantsAllColumns = this.#entries.get(app)?.rowsSinceMs !== undefined;
     this.#sendToPrimary?.(wantsAllColumns ? { follow: app, rows: true } : { follow: app });
   }
 
@@ -169,13 +186,14 @@ export class Mirror<Part> extends MirrorAges {
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
   storeReply({ app, part, failure }: AppReply<Part>, nowMs: number): void {
-    this.resumption.finish(app);
-    const entry = this.entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
+    if (this.#inFlight.delete(app)) this.#requestMore();
+    const entry = this.#entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
     if (entry === undefined) return; // The app was unsubscribed while this reply was on its way.
     if (part === undefined) {
       entry.failure = failure ?? "its agent sent no state";
-      this.markStale(entry);
-      if (entry.isFollowed) this.#retries.add(app, nowMs);
+      this.#markStale(entry);
+      if (entry.isFollowed && !this.#retries.has(app))
+        this.#retries.set(app, { sinceMs: nowMs, pauseMs: RETRY_MIN_MS });
     } else {
       this.#mergeAndStore(entry, part, nowMs);
       entry.failure = undefined;
@@ -209,48 +227,78 @@ export class Mirror<Part> extends MirrorAges {
     return part === undefined ? undefined : this.#options.sizeOf(part);
   }
 
-  /** Requests failed apps again once their pause is over. */
+  /**
+   * Requests failed apps again once their pause is over. A primary that had too many subscriptions, for example, does
+   * not send the app by itself once it has room.
+   */
   retryFailedApps(nowMs: number): void {
-    this.#retries.requestDue(nowMs);
+    for (const [app, { sinceMs, pauseMs }] of this.#retries) {
+      if (nowMs < sinceMs + pauseMs) continue;
+      this.#retries.set(app, { sinceMs: nowMs, pauseMs: Math.min(RETRY_MAX_MS, 2 * pauseMs) });
+      this.#sendSubscribe(app);
+    }
   }
 
   // 3. Failing over to a new primary.
 
   /** Handles the loss of the primary. All parts are kept, but become stale. */
   detach(): void {
-    this.resumption.interrupt(this.currentAtMs); // The lost primary had sent every change up to this time.
+    // If some apps have not arrived since the previous switch, they are older, so the earlier time stays.
+    this.#interruptedAtMs ??= this.currentAtMs;
+    this.#toRequest = [];
+    this.#inFlight.clear();
     this.#sendToPrimary = undefined;
-    for (const entry of this.entries.values()) this.markStale(entry);
+    for (const entry of this.#entries.values()) this.#markStale(entry);
   }
 
   /** Starts requesting all subscribed apps from a new primary. */
   attach(send: (request: LinkRequest) => void): void {
     this.#sendToPrimary = send;
-    this.resumption.start();
+    this.#toRequest = [...this.#entries].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
+    this.#requestMore();
     if (this.#followsAllApps) send({ all: true });
+  }
+
+  /**
+   * Limits the requests in flight, so that a client that looks up a new app does not wait behind them all. With 2,000
+   * apps and a limit of 500, 500 are requested at once, and each arrival releases one more.
+   */
+  #requestMore(): void {
+    while (this.#inFlight.size < this.#options.resumingMax) {
+      const app = this.#toRequest.pop();
+      if (app === undefined) break;
+      const isStillSubscribed = this.#entries.get(app)?.isFollowed === true;
+      if (isStillSubscribed) this.#requestAgain(app);
+    }
+    if (this.#inFlight.size === 0) this.#interruptedAtMs = undefined;
+  }
+
+  #requestAgain(app: string): void {
+    this.#inFlight.add(app);
+    this.#sendSubscribe(app);
   }
 
   /** Requests these apps ahead of their turn, unless the new primary has already sent them. */
   prioritize(apps: readonly string[]): void {
     for (const app of apps) {
-      const entry = this.entries.get(app);
+      const entry = this.#entries.get(app);
       if (entry?.isFollowed !== true) continue;
-      if (isAwaitingNewPrimary(entry)) this.resumption.requestEarly(app);
+      if (isAwaitingNewPrimary(entry) && !this.#inFlight.has(app)) this.#requestAgain(app);
     }
   }
 
   get hasAppsLeftToRequest(): boolean {
-    return this.resumption.hasQueuedApps;
+    return this.#toRequest.length > 0;
   }
 
   /** Whether every subscribed app has arrived from the new primary. */
   get hasResumed(): boolean {
-    return this.resumption.interruptedAtMs === undefined;
+    return this.#interruptedAtMs === undefined;
   }
 
   /** Stores an update from the former primary, unless the new primary has sent the app. The entry stays stale. */
   storeFromFormerPrimary({ app, part }: AppReply<Part>, nowMs: number): void {
-    const entry = this.entries.get(app);
+    const entry = this.#entries.get(app);
     if (part === undefined || entry?.isFollowed !== true) return;
     const isStale = entry.staleSinceMs !== undefined;
     if (!isStale) return; // The new primary has already sent the app.
@@ -265,12 +313,82 @@ export class Mirror<Part> extends MirrorAges {
   finishFullLoad(): void {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
-    for (const [app, entry] of this.entries) {
+    for (const [app, entry] of this.#entries) {
       if (entry.isFollowed || !isAwaitingNewPrimary(entry)) continue;
       this.#setPartAndCount(entry, undefined);
-      this.entries.delete(app);
+      this.#entries.delete(app);
       this.notify(app);
     }
+  }
+
+  // 4. How far out of date the apps may be.
+
+  /**
+   * Say that a ping was sent at time 1000. The response can report three kinds of lag:
+   *
+   *   lag_ms: 20              the cache is current up to 980,
+   *   late: [["shop", 300]]   but the app `shop` only up to 1000 - 300 = 700,
+   *   slow: [["syd", 50]]     and data from the region syd only up to 980 - 50 = 930.
+   */
+  recordPingResponse(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
+    const confirmedAtMs = sentMs - lagMs;
+    this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
+    // If an earlier ping has confirmed a later time, the cache stays at that time, and the slow regions are that much
+    // further behind the cache.
+    const cacheAheadMs = this.currentAtMs - confirmedAtMs;
+    this.#extraMsByRegion = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + cacheAheadMs)]));
+
+    if (this.#reportedLateApps.length + late.length === 0) return;
+    const lagMsByApp = new Map(late);
+    // The previous list is included, so that `lateSinceMs` is cleared for the apps that have caught up.
+    for (const app of [...this.#reportedLateApps, ...lagMsByApp.keys()]) {
+      const entry = this.#entries.get(app);
+      const lagMs = lagMsByApp.get(app);
+      if (entry !== undefined) entry.lateSinceMs = lagMs === undefined ? undefined : sentMs - lagMs;
+    }
+    this.#reportedLateApps = [...lagMsByApp.keys()];
+  }
+
+  /** Records that an app's updates have stopped. The app then keeps ageing, whatever later pings report. */
+  #markStale(entry: MirrorEntry<Part>): void {
+    if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
+  }
+
+  /** The time up to which an entry is current. */
+  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<MirrorEntry<Part>>): number {
+    return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
+  }
+
+  /** The most by which the entry can be out of date. */
+  ageMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
+    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
+  }
+
+  /** Returns a slow region's extra lag, which callers add to `ageMs`. It is 0 for other regions. */
+  extraLagMs(region: string): number {
+    return this.#extraMsByRegion?.get(region) ?? 0;
+  }
+
+  /** The time up to which all apps except `lateApps` are current. */
+  get allCurrentAtMs(): number {
+    // A few large apps that are slow to arrive must not make the whole cache look old, so they count as `lateApps`.
+    if (this.#hasOnlyStragglers) return this.currentAtMs;
+    // Earlier in a failover, the cache is current only up to the last time that the old primary confirmed.
+    return this.#interruptedAtMs ?? this.currentAtMs;
+  }
+
+  /** The apps that are older than the rest: the stragglers, and those that the primary reports as late. */
+  lateApps(): (readonly [app: string, currentAtMs: number])[] {
+    const stragglers = this.#hasOnlyStragglers ? this.#inFlight : [];
+    return [...new Set([...this.#reportedLateApps, ...stragglers])].flatMap((app) => {
+      const entry = this.#entries.get(app);
+      return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
+    });
+  }
+
+  get #hasOnlyStragglers(): boolean {
+    const hasRequestedAll = this.#sendToPrimary !== undefined && !this.hasAppsLeftToRequest;
+    return hasRequestedAll && this.#inFlight.size <= STRAGGLERS_MAX;
   }
 }
 

@@ -1,8 +1,4 @@
-/**
- * The options of a `Link`, the connection over which an agent subscribes to apps in another cluster. A router creates
- * one link for each region, and a worker creates one to the routers. `Part` is the type of one app's state on that
- * link.
- */
+/** The options of a `Link`, which its components share. */
 import type { Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
 import type { Connect, KnownPlace } from "../wire/messages.js";

@@ -18,7 +18,6 @@ export interface PeerEvents<Part> {
 /** The `problemScore` of an agent that its cluster no longer lists: between a healthy agent (0) and a faulty one. */
 const UNLISTED_FLAWS = 0.5;
 
-/** `Part` is the type of one app's state. */
 export class Peer<Part> {
   /** The address of the agent's API. */
   readonly api: string;

@@ -1,15 +1,23 @@
 /**
- * A link connects a router to a region, or a worker to the routers. Several agents ("peers") can serve it, but it reads
- * its subscribed apps from only one, the primary. This class decides in which order the peers are asked, which are
- * dropped, and when another peer should replace the primary. `Link` carries out the switch.
+ * Decides in which order a link's peers are asked, which are dropped, and when another peer should replace the primary.
+ * `Link` carries out the switch.
  */
+import type { LinkConfig } from "../config.js";
 import type { Connect } from "../wire/messages.js";
 import type { LinkOptions } from "./options.js";
-import { Latency } from "./latency.js";
 import { Peer, type PeerEvents } from "./peer.js";
 
 /** The failure of a peer whose connection was closed because nothing arrived on it. */
 export const SILENT = "it does not answer";
+
+const SAMPLES_MAX = 64;
+/** With fewer samples, no percentile is computed. */
+const SAMPLES_MIN = 8;
+/**
+ * After the first `SAMPLES_MIN` samples, the statistics are recomputed only once per this many samples, because sorting
+ * costs more than the rest of a request.
+ */
+const SORT_EVERY = 8;
 
 export class Peers<Part> {
   /** Set by `Link`. Undefined until an agent responds, and after the primary has failed. */
@@ -57,7 +65,6 @@ export class Peers<Part> {
    */
   candidates(): readonly string[] {
     const listed = this.#options.agents();
-    // Only links to a region have the option `isRegionSilent`.
     const isLinkToRegion = this.#options.isRegionSilent !== undefined;
     if (this.primary === undefined || !isLinkToRegion) return listed;
     this.primary.isUnlisted = !listed.includes(this.primary.api);
@@ -72,10 +79,9 @@ export class Peers<Part> {
   shouldReplacePrimary(peer: Peer<Part>, nowMs: number): boolean {
     const { primary } = this;
     const { leaveAfterMs, compareEveryMs } = this.#options.config;
-    if (peer.isBehind) return false; // The peer has not caught up with its cluster.
+    if (peer.isBehind) return false;
     if (primary === undefined || primary.isBehind) return true;
     if (!this.isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
-    // `problemScore` counts an agent's problems, such as a stale replica or unreachable regions.
     const hasPrimaryHadTimeToRecover = nowMs - primary.flawedSinceMs >= compareEveryMs;
     return peer.problemScore < primary.problemScore && hasPrimaryHadTimeToRecover;
   }
@@ -114,5 +120,33 @@ export class Peers<Part> {
 
   disconnectAll(): void {
     for (const peer of this.#byAddress.values()) peer.close();
+  }
+}
+
+/**
+ * Tracks the recent round-trip times of a link to a region or to the routers. The shortest time ranks regions by
+ * nearness. The 95th percentile decides when a request is so slow that it is also sent to a second agent ("hedged").
+ */
+class Latency {
+  readonly #samples: number[] = [];
+  #next = 0;
+  /** The shortest round trip reflects the distance regardless of load. Undefined before the first response. */
+  shortestMs: number | undefined;
+  p95Ms: number | undefined;
+
+  note(ms: number): void {
+    this.#samples[this.#next] = ms;
+    this.#next = (this.#next + 1) % SAMPLES_MAX;
+    if (this.#next % SORT_EVERY !== 0 && this.#samples.length > SAMPLES_MIN) return;
+    const sorted = this.#samples.toSorted((a, b) => a - b);
+    [this.shortestMs] = sorted;
+    if (sorted.length >= SAMPLES_MIN) this.p95Ms = sorted[Math.ceil(sorted.length * 0.95) - 1];
+  }
+
+  /** How long to wait for an agent before another one is asked as well. */
+  hedgeMs({ hedgeMs, hedgeMinMs, askTimeoutMs }: LinkConfig): number {
+    const { p95Ms, shortestMs = 0 } = this;
+    const usualMs = p95Ms === undefined ? hedgeMs + shortestMs : p95Ms * 1.5;
+    return Math.min(Math.max(usualMs, hedgeMinMs), askTimeoutMs / 2);
   }
 }

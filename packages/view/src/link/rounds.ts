@@ -1,7 +1,6 @@
 /**
- * Keeps a lookup from hanging on one slow or dead agent. A link connects to a group of interchangeable agents (peers),
- * such as those of iad. One of them, the primary, streams the subscribed apps, but any can answer a request. One
- * request with all its attempts is a `Round`, and `Part` is the type of one app's state.
+ * Keeps a lookup from hanging on one slow or dead agent. Any of a link's peers can answer a request, and one request
+ * with all its attempts is a `Round`.
  *
  * 1. Callers that ask in the same tick are batched into one round.
  * 2. The round goes to the most promising agent, which is normally the primary.
@@ -9,12 +8,46 @@
  * 4. The first good response ends the round. If the deadline passes or no agent is left, `onExhausted` is called, and
  *    the link ends the round with `deliver` or `fail`.
  */
-import type { Answer, Question } from "../wire/messages.js";
+import type { Cancel } from "../clock.js";
+import type { Answer, AppReply, Question } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";
 import type { LinkOptions } from "./options.js";
 import type { Peer } from "./peer.js";
 import type { Peers } from "./peers.js";
-import { type AskResult, type Caller, type PeerResponse, resultsOf, Round } from "./round.js";
+
+export type AskResult<Part> =
+  /** An agent responded. */
+  | {
+      readonly api: string;
+      /** The app's state, or the reason why the agent cannot supply it. */
+      readonly reply: AppReply<Part> | undefined;
+      /**
+       * A client that wants to read its own write can ask the agent to wait for that write. This is true if the agent
+       * has waited, and false if the write was made in another region.
+       */
+      readonly waited: boolean | undefined;
+      /** True if `reply` is missing because the app's latest state is still on its way. */
+      readonly isUnsent: boolean;
+      /** How far the responding agent's replica lags behind its region. */
+      readonly staleMs: number;
+      /** When the app's state arrived, if it came through a subscription before this response. */
+      readonly arrivedMs?: number | undefined;
+    }
+  /** No agent gave a usable response. */
+  | { readonly api?: undefined; readonly failure: string };
+
+export interface Caller<Part> {
+  /** The app to fetch, or undefined for a mere ping. */
+  readonly app: string | undefined;
+  readonly done: (result: AskResult<Part>) => void;
+}
+
+interface PeerResponse<Part> {
+  readonly peer: Peer<Part>;
+  readonly answer: Answer<Part>;
+  /** When the request was sent. */
+  readonly sentMs: number;
+}
 
 /** The fraction of a request's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
@@ -23,7 +56,6 @@ const STOPPING = "this agent is stopping";
 export class Rounds<Part> {
   readonly #options: LinkOptions<Part>;
   readonly #peers: Peers<Part>;
-  /** The link's cache of subscribed apps. The primary's responses omit these apps, so callers get them from here. */
   readonly #mirror: Mirror<Part>;
   readonly #onExhausted: (round: Round<Part>) => void;
   /** The unfinished rounds by request number, which is the field `ask` of a round's question. */
@@ -170,4 +202,67 @@ export class Rounds<Part> {
     round.awaited.clear();
     for (const { app, done } of round.callers) done(resultFor(app));
   }
+}
+
+/** If clients look up `shop` and `blog` at the same moment, they share one round, which asks for both apps. */
+export class Round<Part> {
+  readonly question: Question;
+  readonly callers: readonly Caller<Part>[];
+  readonly tried = new Set<Peer<Part>>();
+  /** Agents that may still answer. */
+  readonly awaited = new Set<Peer<Part>>();
+  /** Why each attempt failed, as in `10.0.0.1:7101: it has not caught up`. */
+  readonly reasons: string[] = [];
+  /** The response of an agent whose data is incomplete or outdated. It is used if no better one arrives. */
+  secondBest: PeerResponse<Part> | undefined;
+  /** Cancels the hedge timer, which asks a further agent if the response is slow. */
+  cancelHedge: Cancel | undefined;
+  cancelDeadline: Cancel | undefined;
+
+  constructor(requestNumber: number, callers: readonly Caller<Part>[], otherFields?: Omit<Question, "ask" | "apps">) {
+    const apps = [...new Set(callers.flatMap(({ app }) => app ?? []))];
+    this.question = { ask: requestNumber, ...(apps.length === 0 ? {} : { apps }), ...otherFields };
+    this.callers = callers;
+  }
+
+  /** Stops waiting for this agent. Returns false if the round was not waiting for it. */
+  giveUpOn(peer: Peer<Part>, reason: string): boolean {
+    if (!this.awaited.delete(peer)) return false;
+    this.reasons.push(`${peer.api}: ${reason}`);
+    return true;
+  }
+
+  stopTimers(): void {
+    this.cancelHedge?.();
+    this.cancelDeadline?.();
+  }
+}
+
+/**
+ * Returns a function that extracts one app's result from a response.
+ *
+ * The primary's responses do not repeat the subscribed apps, so their results come from the cache. If another agent has
+ * responded, `mirror` is undefined.
+ */
+function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
+  const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
+  const repliesInResponse = new Map(apps.map((reply) => [reply.app, reply]));
+
+  return (app: string | undefined): AskResult<Part> => {
+    if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
+    // An `owed` app has no reply: its latest state is too large for the response, or has not reached the cache yet. Any
+    // other app comes from the response, or else from the cache.
+    const reply = owed.includes(app) ? undefined : (repliesInResponse.get(app) ?? cachedReply(mirror, app));
+    const arrivedMs = repliesInResponse.has(app) ? undefined : mirror?.get(app)?.atMs;
+    return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
+  };
+}
+
+/** Converts a cache entry to a reply. An entry with neither a state nor a failure gives an empty failure message. */
+function cachedReply<Part>(mirror: Mirror<Part> | undefined, app: string): AppReply<Part> | undefined {
+  const cached = mirror?.get(app);
+  if (cached === undefined) return undefined;
+  const { part, failure } = cached;
+  if (failure === undefined && part) return { app, part };
+  return { app, failure: failure ?? "" };
 }

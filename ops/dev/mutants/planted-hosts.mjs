@@ -13,19 +13,19 @@ export const PLANTED_DEMOTIONS = [
   },
   {
     name: "demotion: a short delay is enough",
-    file: "packages/endpoints/src/peer-trouble.ts",
+    file: "packages/endpoints/src/confirmation.ts",
     from: "this.#isLagging && observer.isCurrent",
     to: "peer.isLate && observer.isCurrent",
   },
   {
     name: "demotion: a new process inherits the flaps of the last one",
-    file: "packages/endpoints/src/peer-trouble.ts",
+    file: "packages/endpoints/src/confirmation.ts",
     from: "boot === this.#boot ? this : new PeerTrouble(boot, this.#deadAtMs)",
     to: "this",
   },
   {
     name: "demotion: a restarted worker returns before its leases are known",
-    file: "packages/endpoints/src/peer-trouble.ts",
+    file: "packages/endpoints/src/confirmation.ts",
     from: "leasesMs: 15_000",
     to: "leasesMs: 0",
   },
@@ -37,7 +37,7 @@ export const PLANTED_DEMOTIONS = [
   },
   {
     name: "demotion: a minority revives hosts that it has declared dead",
-    file: "packages/endpoints/src/host-presences.ts",
+    file: "packages/endpoints/src/worker-health.ts",
     from: 'if (previousPresence !== "silent") return true;',
     to: "return true;",
   },
@@ -46,23 +46,23 @@ export const PLANTED_DEMOTIONS = [
 export const PLANTED_HOSTS = [
   {
     name: "hosts: a minority hides hosts that the routers hear",
-    file: "packages/endpoints/src/down-hosts.ts",
-    from: " || isSeenOnlyByRouters(host, isolation.roll)",
+    file: "packages/endpoints/src/worker-health.ts",
+    from: " || isSeenOnlyByRouters(host, this.#roll)",
     to: "",
     complaint: /served: /,
   },
   {
     name: "hosts: a minority keeps dead machines passing",
-    file: "packages/endpoints/src/down-hosts.ts",
-    from: "return roll?.isWhole === true &&",
-    to: "return roll === null &&",
+    file: "packages/endpoints/src/worker-health.ts",
+    from: "return this.#roll?.isWhole === true &&",
+    to: "return this.#roll === null &&",
     complaint: /dead: /,
   },
   {
     name: "hosts: doubt revives a dead machine",
-    file: "packages/endpoints/src/down-hosts.ts",
-    from: "this.#nodes.add(node);",
-    to: "this.#nodes.add(node);\n    else this.#nodes.delete(node);",
+    file: "packages/endpoints/src/worker-health.ts",
+    from: "this.#definitelyDown.add(node);",
+    to: "this.#definitelyDown.add(node);\n    else this.#definitelyDown.delete(node);",
     complaint: /revived: /,
   },
   {

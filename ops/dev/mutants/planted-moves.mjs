@@ -6,15 +6,15 @@ const RULES = `${MOVES}/moves.test.ts`;
 export const PLANTED_MOVES = [
   {
     name: "moves: a note hides every row of its id",
-    file: "packages/endpoints/src/current-row.ts",
+    file: "packages/endpoints/src/machine-locations.ts",
     from: "regionOfCreation(note) === rowRegion",
     to: "true",
     test: HISTORIES,
   },
   {
     name: "moves: a copy outlives its machine",
-    file: "packages/endpoints/src/moved-row-copy.ts",
-    from: "return shouldBeIndexed !== true;",
+    file: "packages/endpoints/src/machine-locations.ts",
+    from: "return late !== true;",
     to: "return true;",
     test: HISTORIES,
   },

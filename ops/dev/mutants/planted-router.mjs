@@ -42,7 +42,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
-    file: "packages/endpoints/src/host-presences.ts",
+    file: "packages/endpoints/src/worker-health.ts",
     from: "isUncertain && this.#getsBenefitOfDoubt(",
     to: "isUncertain && nowMs < 0 && this.#getsBenefitOfDoubt(",
     test: "packages/endpoints/src/worker-health.test.ts",
@@ -56,7 +56,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a restart takes the machines of its worker away",
-    file: "packages/endpoints/src/host-contact.ts",
+    file: "packages/endpoints/src/host-states.ts",
     from: "left: 60_000,",
     to: "left: 0,",
     test: "packages/endpoints/src/worker-health.test.ts",
@@ -70,7 +70,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a machine that moves is listed in both regions",
-    file: "packages/endpoints/src/current-row.ts",
+    file: "packages/endpoints/src/machine-locations.ts",
     from: "const ownNote =",
     to: "return true;\n  const ownNote =",
     test: "packages/moves/src/moves.test.ts",

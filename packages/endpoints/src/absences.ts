@@ -52,7 +52,6 @@ interface AbsenceTimer {
 }
 
 export class AbsenceTracker {
-  /** The region's generation, which increases with each restore from a backup. */
   readonly #generation: number;
   #timers = new Map<string, AbsenceTimer>();
 
@@ -118,7 +117,6 @@ function updateTimer({ sinceMs, record }: AbsentHost, previous: AbsenceTimer | u
   return { sinceMs, recordedMs, beganMs: Math.min(observedStartMs, nowMs - recordedMs) };
 }
 
-/** Finds a node's record in `orders`, the replicated administrative state of its worker. */
 export function absenceOf(orders: Orders, node: string): AbsenceRecord | undefined {
   return orders[`absence/${node}`]?.detail;
 }

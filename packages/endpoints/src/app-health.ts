@@ -1,10 +1,13 @@
 /**
- * Counts an app's machines by their health, for metrics and warnings. A machine is `passing` if it is healthy, and
- * `failing` if it fails a health check. It is `silent` if its state cannot be confirmed, for example because its worker
- * is unreachable.
+ * Summarises an app's health for metrics and findings: it counts the machines, and finds why the app is unhealthy. A
+ * machine is `passing` if it is healthy, and `failing` if it fails a health check. It is `silent` if its state cannot
+ * be confirmed, for example because its worker is unreachable.
  */
+import { type EndpointRules, hasAddressValue } from "./endpoint-rules.js";
 import type { ListedMachine } from "./judge.js";
-import { type Cause, isFailing, canFailOpen } from "./out.js";
+import { canFailOpen, type Cause, isFailing } from "./out.js";
+import type { RegionMachines } from "./region-machines.js";
+import { healthOfRow } from "./row-health.js";
 
 export const HEALTHS = ["passing", "failing", "silent"] as const;
 /** Machines that are stopped, drained or in maintenance are not counted. */
@@ -30,15 +33,14 @@ export function failingWorkersOf(machines: readonly ListedMachine[]): string[] {
 }
 
 /** Returns undefined for a machine that is not counted. */
-function categoryOf({ isStarted, check, reason: externalProblem }: ListedMachine): keyof AppHealth | undefined {
+function categoryOf({ isStarted, check, reason }: ListedMachine): keyof AppHealth | undefined {
   // A failed check also clears `isStarted`, so only the check tells a failing machine from a stopped one.
   const isStopped = !isStarted && !isFailing(check);
   if (isStopped) return undefined;
 
-  // An external problem lies with the machine's worker, its region or its registrar (the process that runs its checks).
-  if (externalProblem === undefined) return isStarted ? "passing" : "failing";
-  const isWorkerOrRegistrarUnreachable = canFailOpen(externalProblem);
-  if (isWorkerOrRegistrarUnreachable || externalProblem === "unconfirmed") return "silent";
+  if (reason === undefined) return isStarted ? "passing" : "failing";
+  const isWorkerOrRegistrarUnreachable = canFailOpen(reason);
+  if (isWorkerOrRegistrarUnreachable || reason === "unconfirmed") return "silent";
   return undefined; // For example, the worker is drained.
 }
 
@@ -64,3 +66,34 @@ export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   "failed-check": "health checks are failing",
   "invalid-address": "the address is invalid",
 };
+
+/** The health of a group of rows. It is undefined until the group has a row that is meant to serve. */
+type GroupHealth = Cause | "passing" | undefined;
+
+/**
+ * Determines whether an app is unhealthy in one region, and why. The caller adds the app's rows a page at a time, and
+ * then reads `cause`.
+ *
+ * Machines that were stopped on purpose never count. Machines without an address are not endpoints, so they count only
+ * if no machine with an address does. Among the machines that count, one healthy machine makes the app healthy.
+ * Otherwise, the last unhealthy machine gives the cause, such as `worker-down`.
+ */
+export class AppTrouble {
+  #withAddress: GroupHealth;
+  #withoutAddress: GroupHealth;
+
+  add(region: RegionMachines, rules: EndpointRules): void {
+    for (const row of region.instances) {
+      if (this.#withAddress === "passing") return;
+      const health = healthOfRow(region, row, rules);
+      if (hasAddressValue(row, rules)) this.#withAddress = health ?? this.#withAddress;
+      else if (this.#withoutAddress !== "passing") this.#withoutAddress = health ?? this.#withoutAddress;
+    }
+  }
+
+  /** Undefined unless the app is unhealthy. */
+  get cause(): Cause | undefined {
+    const health = this.#withAddress ?? this.#withoutAddress;
+    return health === "passing" ? undefined : health;
+  }
+}

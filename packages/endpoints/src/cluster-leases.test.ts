@@ -1,8 +1,7 @@
 /** Which agent ends the lease of a cluster's registrar, and when. */
 import { expect, test } from "vitest";
-import { KubernetesLeases, isLeaseOverdue, POD_GRACE_MINUTES } from "./cluster-leases.js";
-import { clusterOfSource, prefixesWithoutLiveLease } from "./lease-coverage.js";
-import { LEASE_TICKS, type RegistrarState } from "./registrar-state.js";
+import { isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.js";
+import { clusterOfSource, LEASE_TICKS, prefixesWithoutLiveLease, type RegistrarState } from "./leases.js";
 
 const WELL = { failing: {}, problems: [] };
 const atA: RegistrarState = { source: "k8s:east", isLapsed: false, boot: "a", report: JSON.stringify(WELL) };

@@ -1,22 +1,20 @@
 /**
- * Tracks the leases of Kubernetes registrars, the processes that write a row for each pod of a Kubernetes cluster. A
- * registrar keeps renewing its lease at an agent to show that its rows are up to date. Pod rows have no worker, so any
- * agent can change them, and the lease moves to whichever agent the registrar calls.
+ * Tracks the leases of Kubernetes registrars. Pod rows have no worker, so any agent can change them, and the lease
+ * moves to whichever agent the registrar calls.
  *
  * Pods keep running without their registrar and their API server, so a lease expires in two stages:
  *
  *   renewed ──10 s without a renewal──► flagged: the pods stay healthy ──15 minutes──► expired (`isLapsed`)
  *
- * In a stored lease, `source` is its name, such as `k8s:prod`, and the field `boot` names its holder: the worker whose
- * agent received the last renewal.
+ * In a stored lease, the field `boot` names its holder: the worker whose agent received the last renewal.
  */
 import {
   isAlreadyStored,
   LEASE_TICKS,
+  parseRegistrarReport,
   type RegistrarReport,
   type RegistrarState,
-  parseRegistrarReport,
-} from "./registrar-state.js";
+} from "./leases.js";
 
 /**
  * How long pods keep their last known state after their lease is flagged. This covers the replacement of a dead node's

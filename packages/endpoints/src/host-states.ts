@@ -1,13 +1,10 @@
 /**
- * Defines the states of a host and their effects, such as whether its machines (service instances) get traffic. Each
- * agent computes the states from its own observations and the region's replicated records. No state is stored, so a
- * host's return takes effect immediately. Drains and shutdowns are not states: they can apply in any state.
+ * Defines the states of a host and their effects, such as whether its machines get traffic. Each agent computes the
+ * states from its own observations and the region's replicated records. No state is stored, so a host's return takes
+ * effect immediately. Drains and shutdowns are not states: they can apply in any state.
  *
- * Each host runs one agent, which has a permanent node id and a worker name such as `iad-3`. A replacement host can
- * reuse the name, but only one host holds the name at a time.
- *
- * For example, `iad-3` loses power, and goes from `up` to `silent`. After a day, it is evicted from the cluster's
- * members, and is `gone`. If it returns, it is `catching-up` until its changes arrive, and then `up`.
+ * For example, `iad-3` loses power, and goes from `up` to `silent`. After a day, it is evicted, and is `gone`. If it
+ * returns, it is `catching-up` until its changes arrive, and then `up`.
  */
 import { isUpFor, type MemberState } from "@patina/base";
 
@@ -104,6 +101,13 @@ export interface ObservedHost {
   presence: Presence;
 }
 
+const GRACE_MS = {
+  /** The time to return after a clean stop, which is part of every restart and upgrade. */
+  left: 60_000,
+  /** After its own start, an agent needs this long to hear of all others. */
+  unheard: 20_000,
+} as const;
+
 /** Whether gossip can reach the agent. A suspect counts as reachable, because most suspicions are refuted. */
 export function isAgentReachable({ state }: AgentSeen): boolean {
   return isUpFor("presence", state);
@@ -139,4 +143,74 @@ export function countsTowardsMajority({ isEnlisted, departure }: AgentSeen, pres
   if (!isEnlisted) return false;
   const rule = HOST_STATES[presence].votes;
   return rule === "until-departed" ? departure === undefined : rule === "yes";
+}
+
+/**
+ * Tracks how long one host of this region has been unreachable, and derives its presence. Grace periods keep routine
+ * events from moving traffic. For example, an agent that stops for an upgrade has a minute to return.
+ *
+ *   the host's agent is             presence
+ *   reachable                       `up`
+ *   stopped cleanly                 `restarting` for a minute, then `stopped`
+ *   not heard of since our start    `awaited` for 20 s, then `silent`
+ *   declared dead                   `silent`
+ *   evicted from the cluster        `gone`, and after its return `catching-up` until its changes have arrived
+ *
+ * There are two exceptions. A stopped agent stays `restarting` while its host is moving to another region. An agent
+ * that was evicted only by a restore from a backup is `awaited` for 20 s before it is `gone`.
+ */
+export class HostContact {
+  #unreachableSinceMs: number | undefined;
+  /** Set when the host is evicted for its absence, and cleared once it is back and its changes have arrived. */
+  #mustCatchUp = false;
+
+  /** Undefined while the host is reachable. */
+  get unreachableSinceMs(): number | undefined {
+    return this.#unreachableSinceMs;
+  }
+
+  unreachableForMs(nowMs: number): number {
+    return nowMs - (this.#unreachableSinceMs ?? nowMs);
+  }
+
+  observe(agent: AgentSeen, nowMs: number): Presence {
+    this.#unreachableSinceMs = isAgentReachable(agent) ? undefined : (this.#unreachableSinceMs ?? nowMs);
+    const presence = presenceByContact(agent, this.unreachableForMs(nowMs));
+    if (presence === "gone" && wasEvictedForAbsence(agent)) this.#mustCatchUp = true;
+    const countsAsAbsent = HOST_STATES[presence].isMissed;
+    if (countsAsAbsent) return presence;
+
+    // The host would get traffic. After an eviction, its rows here may be days old, so its changes must arrive first.
+    if (this.#mustCatchUp && agent.isBehind === true) return "catching-up";
+    this.#mustCatchUp = false;
+    return presence;
+  }
+}
+
+/** Two other events also make an agent count as evicted, although it has not been away: a renaming, and a restore. */
+function wasEvictedForAbsence(agent: AgentSeen): boolean {
+  const wasRenamed = agent.isFormerName === true;
+  const wasEvictedByRestore = agent.awaitedForMs !== undefined;
+  return !wasRenamed && !wasEvictedByRestore;
+}
+
+function presenceByContact(agent: AgentSeen, unreachableForMs: number): Presence {
+  if (isAgentReachable(agent)) return "up";
+  const lastKnownState = lastKnownStateOf(agent);
+  const isUnheard = lastKnownState === undefined;
+  const isEvicted = !agent.isEnlisted;
+  if (isEvicted) {
+    // An evicted agent normally gets no grace period. However, a restore also evicts agents that are expected back.
+    const isAwaitedAfterRestore = agent.awaitedForMs !== undefined && agent.awaitedForMs < GRACE_MS.unheard;
+    return isUnheard && isAwaitedAfterRestore ? "awaited" : "gone";
+  }
+  if (lastKnownState === "dead") return "silent";
+  if (isUnheard) return unreachableForMs < GRACE_MS.unheard ? "awaited" : "silent";
+
+  // The agent has stopped cleanly. If its host is moving to another region, its machines keep running meanwhile.
+  if (agent.isInTransfer === true) return "restarting";
+  // Count from the earliest sign of its absence, so that a delayed leave message does not give a dead host another
+  // minute of traffic.
+  const stoppedForMs = Math.max(unreachableForMs, agent.departure?.agoMs ?? 0);
+  return stoppedForMs < GRACE_MS.left ? "restarting" : "stopped";
 }

@@ -3,10 +3,11 @@
  * moves between regions, weights, and the regions' shares of the traffic. HTTP, DNS, xDS and the Consul API all use it,
  * so that they agree. It must not read a clock or the database: callers pass in the facts and the time.
  */
-export { AbsenceTracker, absenceOf, areAutoRemoved, areAllRemoved, type AbsentHost } from "./absences.js";
+export { absenceOf, AbsenceTracker, type AbsentHost, areAllRemoved, areAutoRemoved } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export {
   type AppHealth,
+  AppTrouble,
   CAUSE_TEXTS,
   countByHealth,
   failingWorkersOf,
@@ -14,37 +15,9 @@ export {
   isAllFailing,
   NO_MACHINES,
 } from "./app-health.js";
-export { KubernetesLeases, type Holders, isLeaseOverdue, POD_GRACE_MINUTES } from "./cluster-leases.js";
-export { clusterOfSource, NO_WORKER, rowPrefix, prefixesWithoutLiveLease, sourceOfCluster } from "./lease-coverage.js";
-export { UnconfirmedWorkerDetector } from "./confirmation.js";
-export type { Peer } from "./peer-trouble.js";
-export { truncateMachines } from "./truncate.js";
-export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
-export { AppTrouble } from "./app-trouble.js";
-export { hasUnconfirmed } from "./demotion.js";
-export {
-  defaultEndpointRules,
-  type EndpointRules,
-  firstUnmetColumn,
-  machineIdOf,
-  readColumn,
-} from "./endpoint-rules.js";
-export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
-export type { MachineRow } from "./labels.js";
-export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
-export { rowOutOfServiceReason, healthOfRow, explainIfUnhealthy, WORKER_COLUMN } from "./row-health.js";
-export {
-  changeBetween,
-  changeText,
-  changeTextWithWeights,
-  mergeHistories,
-  type History,
-  type HistoryChange,
-  type HistoryCoverage,
-  type HistoryEnd,
-  type MachineState,
-  type PastMachines,
-} from "./history.js";
+export { type Holders, isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.js";
+export { type Peer, UnconfirmedWorkerDetector } from "./confirmation.js";
+export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
 export {
   type ChangedMachines,
   countEffect,
@@ -56,11 +29,34 @@ export {
   startedStateOf,
 } from "./endpoint-changes.js";
 export {
+  defaultEndpointRules,
+  type EndpointRules,
+  firstUnmetColumn,
+  machineIdOf,
+  readColumn,
+} from "./endpoint-rules.js";
+export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
+export {
+  changeBetween,
+  changeText,
+  changeTextWithWeights,
+  type History,
+  type HistoryChange,
+  type HistoryCoverage,
+  type HistoryEnd,
+  type MachineState,
+  mergeHistories,
+  type PastMachines,
+} from "./history.js";
+export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
+export { demotedRows, hasUnconfirmed, type ListedMachine, listMachines } from "./judge.js";
+export {
   FAILING_TAG,
   hasFailingTag,
   hasIgnoredZeroWeight,
   hasTags,
   isReservedTag,
+  type MachineRow,
   metaOf,
   scalarsOf,
   tagsOf,
@@ -68,11 +64,26 @@ export {
   weightOf,
   WEIGHTS,
 } from "./labels.js";
+export {
+  clusterOfSource,
+  couldCoverPods,
+  isSchedulerLease,
+  LEASE_NAME_CHARS_MAX,
+  NO_WORKER,
+  parseRegistrarReport,
+  prefixesWithoutLiveLease,
+  type RegistrarReport,
+  type RegistrarState,
+  rowPrefix,
+  SCHEDULER_LEASES_MAX,
+  sourceOfCluster,
+  WORKER_SOURCES,
+} from "./leases.js";
 export { locateMachines } from "./machine-locations.js";
 export {
+  areAboutSameMachine,
   currentRegionOf,
   isUnfinishedArrival,
-  areAboutSameMachine,
   latestFirst,
   type MoveNote,
   type Moves,
@@ -81,30 +92,25 @@ export {
   withTrustedCopies,
 } from "./move-notes.js";
 export {
-  isFailing,
-  type Exclusion,
-  type Cause,
-  failedCheckOutput,
   canFailOpen,
+  type Cause,
+  type Exclusion,
+  failedCheckOutput,
+  isFailing,
   type OutOfService,
   REASON_TEXTS,
   type Unconfirmed,
   UNCONFIRMED_TEXTS,
 } from "./out.js";
-export { RegistrarLeases } from "./registrar-leases.js";
-export { type RegistrarReport, type RegistrarState, parseRegistrarReport } from "./registrar-state.js";
-export { isAmongLapses, UnwrittenLapses } from "./unwritten-lapses.js";
-export {
-  couldCoverPods,
-  isSchedulerLease,
-  LEASE_NAME_CHARS_MAX,
-  SCHEDULER_LEASES_MAX,
-  WORKER_SOURCES,
-} from "./scheduler-leases.js";
-export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
+export { type Down, type Outage, type OutageObservation, OutageRateLimit, outageWrites } from "./outages.js";
+export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
+export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
-export type { Absence, WorkersDown } from "./worker-absence.js";
-export { type NodeAbsence, WorkerHealth } from "./worker-health.js";
+export { explainIfUnhealthy, healthOfRow, rowOutOfServiceReason, WORKER_COLUMN } from "./row-health.js";
+export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.js";
+export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";
+export { truncateMachines } from "./truncate.js";
+export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
 export {
   claimantsOfRow,
   holderAt,
@@ -116,8 +122,8 @@ export {
 } from "./worker-hosts.js";
 export {
   type AbsenceRecord,
-  isInTransfer,
   administrativeExclusion,
+  isInTransfer,
   type OrderDetails,
   type OrderKind,
   type Orders,
@@ -125,8 +131,3 @@ export {
   replacedNodes,
   WHOLE_REGION,
 } from "./worker-orders.js";
-export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
-export { SHARE_TEXTS, type RegionShare, type SteeredRegion, sharesOf } from "./shares.js";
-export { OutageRateLimit } from "./outage-rate-limit.js";
-export { type Down, type Outage, outageWrites, type OutageObservation } from "./outages.js";
-export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";

@@ -1,6 +1,6 @@
 /**
- * Decides which machines (instances) of an app are healthy, and which may get traffic. HTTP, DNS, xDS and the Consul
- * API all use `listMachines`, so they agree. From each region's rows and its report on its workers, the function:
+ * Decides which machines of an app are healthy, and which may get traffic. HTTP, DNS, xDS and the Consul API all use
+ * `listMachines`, so they agree. From each region's rows and its report on its workers, the function:
  *
  * 1. evaluates each machine by itself: its address, its state, and the health of its worker and registrar;
  * 2. marks the machines of unreachable regions as `critical`, if a better region can take their traffic;
@@ -9,15 +9,14 @@
  *
  * Ordering and filtering for a particular client happen later.
  */
-import { demoteUnconfirmed, hasUnconfirmed } from "./demotion.js";
-import type { EndpointRules } from "./endpoint-rules.js";
-import { type EvaluatedMachine, evaluateMachine, isHealthy } from "./evaluated-machine.js";
+import { isIpv4, isIpv6 } from "./address.js";
+import { addressOf, type EndpointRules, isStartedRow } from "./endpoint-rules.js";
 import type { EndpointBase } from "./fields.js";
-import type { MachineRow } from "./labels.js";
-import { markLostRegions } from "./lost-regions.js";
-import { locateMachines } from "./machine-locations.js";
-import { canFailOpen, type Reason } from "./out.js";
+import { type MachineRow, weightOf } from "./labels.js";
+import { type LocatedMachine, locateMachines } from "./machine-locations.js";
+import { canFailOpen, failedCheckOutput, type OutOfService, type Reason } from "./out.js";
 import type { RegionMachines } from "./region-machines.js";
+import { assessRow } from "./row-health.js";
 
 export interface ListedMachine extends EndpointBase {
   readonly row: MachineRow;
@@ -30,6 +29,32 @@ export interface ListedMachine extends EndpointBase {
   /** The output of the failed check for which the registrar has stopped the machine. */
   readonly check?: string;
 }
+
+/** A machine between the steps. */
+interface EvaluatedMachine {
+  readonly endpoint: EndpointBase;
+  readonly row: MachineRow;
+  readonly isStarted: boolean;
+  /** Why its worker, registrar or region makes the machine `critical`. Undefined if nothing is wrong with them. */
+  readonly reason: Reason | undefined;
+  readonly check: string | undefined;
+}
+
+/** Regions that became unreachable within this time of each other are equally likely to be running. */
+const LOST_TOGETHER_MS = 10_000;
+/**
+ * A region's silence is the time since its last contact. A live region gets this value instead of 0, so that it is
+ * better even than a region that has been silent for less than `LOST_TOGETHER_MS`.
+ */
+const NOT_SILENT = -Infinity;
+
+/**
+ * Confirmed machines take over from unconfirmed ones only if they already have this share of the weight. Replication
+ * lag alone can therefore at most double a machine's load.
+ */
+const CONFIRMED_SHARE_MIN = 1 / 2;
+/** A returning worker had no traffic while it was dead, so keeping it out adds no load, and its machines may be gone. */
+const SHARE_BESIDE_RETURNING_MIN = 1 / 4;
 
 /**
  * Evaluates every machine that has an address, including those that get no traffic. `isAccepted` says which rows the
@@ -59,6 +84,12 @@ export function listMachines(
   });
 }
 
+/** The rows that step 3 marks as `critical`. This depends on the other machines, so a single row does not show it. */
+export function demotedRows(region: RegionMachines, rules: EndpointRules): Set<MachineRow> {
+  const machines = hasUnconfirmed([region]) ? listMachines([region], rules, region.region) : [];
+  return new Set(machines.filter(({ reason }) => reason === "unconfirmed").map(({ row }) => row));
+}
+
 function evaluateMachines(
   regions: readonly RegionMachines[],
   rules: EndpointRules,
@@ -66,10 +97,112 @@ function evaluateMachines(
 ): EvaluatedMachine[] {
   const outOfServiceByRegion = new Map(regions.map(({ region, out }) => [region, out]));
   const wantedRegions = typeof onlyRegions === "string" ? [onlyRegions] : onlyRegions;
-  // `locateMachines` lists each machine once, even while two regions have a row for it during a move.
   return locateMachines(regions)
     .filter(({ region }) => wantedRegions?.includes(region) ?? true)
     .flatMap((machine) => evaluateMachine(machine, outOfServiceByRegion.get(machine.region), rules) ?? []);
+}
+
+/** Returns undefined without a valid address. */
+function evaluateMachine(
+  { region, row, hosts }: LocatedMachine,
+  out: OutOfService | undefined,
+  rules: EndpointRules,
+): EvaluatedMachine | undefined {
+  const address = addressOf(row, rules);
+  if (address === undefined) return undefined;
+  const { host, port } = address;
+  const { id, worker, reason } = assessRow(row, hosts, out, rules);
+  const endpoint: EndpointBase = {
+    id,
+    region,
+    host,
+    ...(port === undefined ? {} : { port }),
+    ...(worker === undefined ? {} : { worker }),
+    health: reason === undefined ? "passing" : "critical",
+  };
+  const isStarted = isStartedRow(row, rules);
+  return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheckOutput(id, out, row) };
+}
+
+/**
+ * Decides whether the last known machines of an unreachable (`lost`) region stay healthy in an endpoint list. Often
+ * only the route to the region's agents is broken, and its machines still work. They therefore become `critical` only
+ * if a better region can take their traffic: a live region, or one whose last contact was much later.
+ *
+ * For example, an app runs only in `fra` and `syd`. If they were last heard 40 s and 45 s ago, both stay healthy. If
+ * `syd` was last heard 90 s ago instead, its machines become `critical`.
+ */
+function markLostRegions(machines: EvaluatedMachine[], regions: readonly RegionMachines[]): EvaluatedMachine[] {
+  const lostRegions = regions.filter(({ contact }) => contact === "lost");
+  if (lostRegions.length === 0) return machines;
+
+  const silenceByRegion = new Map(lostRegions.map(({ region, ageMs = 0 }) => [region, ageMs]));
+  const silenceMs = ({ endpoint }: EvaluatedMachine): number => silenceByRegion.get(endpoint.region) ?? NOT_SILENT;
+  const usable = machines.filter(couldTakeTraffic);
+  const shortestSilenceMs = usable.reduce((least, machine) => Math.min(least, silenceMs(machine)), Infinity);
+
+  return machines.map((machine) => {
+    if (!isHealthy(machine)) return machine;
+    const hasBetterRegion = silenceMs(machine) > shortestSilenceMs + LOST_TOGETHER_MS;
+    return hasBetterRegion ? asCritical(machine, "region-lost") : machine;
+  });
+}
+
+function couldTakeTraffic({ isStarted, reason }: EvaluatedMachine): boolean {
+  if (!isStarted) return false;
+  return reason === undefined || canFailOpen(reason);
+}
+
+/**
+ * Marks the machines of unconfirmed workers as `critical`, if enough machines on confirmed workers can replace them.
+ *
+ * For example, of three equal machines in `iad`, one is on an unconfirmed worker. It is demoted, and the other two get
+ * its traffic. Replacements always come from the same region, so demotion never empties a list or moves traffic to
+ * another region.
+ */
+function demoteUnconfirmed(
+  machines: EvaluatedMachine[],
+  regions: readonly RegionMachines[],
+  isAccepted: (row: MachineRow) => boolean,
+): EvaluatedMachine[] {
+  if (!hasUnconfirmed(regions)) return machines;
+  const unconfirmedByRegion = new Map(regions.map(({ region, out }) => [region, out?.unconfirmed ?? {}]));
+  const isUnconfirmed = ({ endpoint: { region, worker } }: EvaluatedMachine): boolean =>
+    worker !== undefined && Object.hasOwn(unconfirmedByRegion.get(region) ?? {}, worker);
+
+  const weightsByGroup = new Map<string, { confirmed: number; total: number }>();
+  for (const machine of machines) {
+    if (!isHealthy(machine) || !isAccepted(machine.row)) continue;
+    const group = replacementGroup(machine);
+    const weights = weightsByGroup.get(group) ?? { confirmed: 0, total: 0 };
+    const weight = weightOf(machine.row);
+    weights.total += weight;
+    if (!isUnconfirmed(machine)) weights.confirmed += weight;
+    weightsByGroup.set(group, weights);
+  }
+
+  return machines.map((machine) => {
+    if (!isHealthy(machine) || !isUnconfirmed(machine)) return machine;
+    const weights = weightsByGroup.get(replacementGroup(machine));
+    const { region, worker = "" } = machine.endpoint;
+    const isReturning = unconfirmedByRegion.get(region)?.[worker] === "returning";
+    const shareMin = isReturning ? SHARE_BESIDE_RETURNING_MIN : CONFIRMED_SHARE_MIN;
+    const isReplaceable = weights !== undefined && weights.confirmed >= weights.total * shareMin;
+    return isReplaceable ? asCritical(machine, "unconfirmed") : machine;
+  });
+}
+
+/** Whether any region reports unconfirmed workers. Only then does a machine's health depend on `isAccepted`. */
+export function hasUnconfirmed(regions: readonly Pick<RegionMachines, "out">[]): boolean {
+  return regions.some(({ out }) => out?.unconfirmed !== undefined);
+}
+
+/**
+ * Returns a key that is equal for machines that can replace each other. DNS and xDS can use only some kinds of address,
+ * so a replacement must have the same kind: IPv4, IPv6 or a host name, and with or without a port.
+ */
+function replacementGroup({ endpoint: { region, host, port } }: EvaluatedMachine): string {
+  return `${region} ${isIpv4(host)} ${isIpv6(host)} ${port === undefined}`;
 }
 
 /**
@@ -83,8 +216,11 @@ function chooseForTraffic(machines: readonly EvaluatedMachine[]): readonly Evalu
   return started.filter(({ reason }) => canFailOpen(reason) || reason === "region-lost");
 }
 
-/** The rows that step 3 marks as `critical`. This depends on the other machines, so a single row does not show it. */
-export function demotedRows(region: RegionMachines, rules: EndpointRules): Set<MachineRow> {
-  const machines = hasUnconfirmed([region]) ? listMachines([region], rules, region.region) : [];
-  return new Set(machines.filter(({ reason }) => reason === "unconfirmed").map(({ row }) => row));
+/** Unlike `endpoint.health`, which reflects only `reason`, this also requires the machine to be started. */
+function isHealthy({ isStarted, reason }: EvaluatedMachine): boolean {
+  return isStarted && reason === undefined;
+}
+
+function asCritical(machine: EvaluatedMachine, reason: Reason): EvaluatedMachine {
+  return { ...machine, reason, endpoint: { ...machine.endpoint, health: "critical" } };
 }

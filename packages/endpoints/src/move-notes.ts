@@ -12,7 +12,6 @@
  * it combines an old response from one region with a new response from another.
  */
 import type { MachineRow } from "./labels.js";
-import type { RegionMachines } from "./region-machines.js";
 
 export interface MoveNote {
   /** The move's number, which is higher than that of every earlier move of this machine id. */
@@ -37,7 +36,7 @@ export interface MoveNote {
   /** Set if fra lost its row: the time at which it was restored from iad's copy, which lacks all later changes. */
   readonly copied?: number;
   /**
-   * Set once the move is old enough for the global index, which lists each app's regions, to know of it.
+   * Set once the move is old enough for the index to know of it.
    *
    * Suppose that iad says "gone to fra", but the index does not list fra. Just after the move, the index may merely
    * lag, so a reader uses the copy in `row`. Once the note is `late`, the app must have stopped running in fra, so the
@@ -95,7 +94,7 @@ export function regionOfCreation({ region: storedIn, note }: RegionNote): string
  * Removes `late` from all notes, for a reader that cannot reach the global index. That reader cannot tell whether the
  * app still runs in fra, so it must keep using the copy in `row`.
  */
-export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(response: T): T {
+export function withTrustedCopies<T extends { readonly moves?: Moves }>(response: T): T {
   if (response.moves === undefined) return response;
   const notes = Object.entries(response.moves).map(([id, originalNote]) => {
     const { late: _, ...note } = originalNote;

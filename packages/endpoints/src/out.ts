@@ -3,7 +3,7 @@
  * worker. Most reasons keep all traffic away. With some, the machine is still used if there is no better one.
  *
  * A region sends these facts with an app's rows, in the field `out`. It adds the failed health checks that registrars
- * (the processes that register machines) have reported.
+ * have reported.
  */
 import { hasFailingTag, type MachineRow } from "./labels.js";
 

@@ -1,7 +1,6 @@
 /** What a cluster records of outages, and how few writes that takes. */
 import { expect, test } from "vitest";
-import { OutageRateLimit } from "./outage-rate-limit.js";
-import { type Outage, OUTAGE_LIMITS, outageWrites } from "./outages.js";
+import { type Outage, OUTAGE_LIMITS, OutageRateLimit, outageWrites } from "./outages.js";
 
 /** A recorder that looks every two seconds. */
 class Cluster {

@@ -54,7 +54,7 @@ export const OUTAGE_LIMITS = {
   writeEveryMs: 30_000,
 } as const;
 
-export interface OutageWrites {
+interface OutageWrites {
   readonly written: readonly Outage[];
   readonly dropped: readonly string[];
 }
@@ -167,4 +167,22 @@ function keysToDrop(oldestFirst: readonly Outage[], changed: readonly Outage[], 
   const dropCount = Math.min(surplus, 2 * OUTAGE_LIMITS.recordsAtOnce);
   const unchanged = oldestFirst.filter(({ key }) => !changed.some((it) => it.key === key));
   return unchanged.slice(0, dropCount).map(({ key }) => key);
+}
+
+/**
+ * Rate-limits the transactions that record outages. It is a token bucket that holds 20 writes, and regains one every 30
+ * s. Instead of counting tokens, it stores when the bucket will be full again: each write moves that time 30 s further
+ * away, and a token is left as long as it is at most 19 × 30 s away.
+ */
+export class OutageRateLimit {
+  /** When a full burst will be allowed again. */
+  #refilledAtMs = -Infinity;
+
+  allows(nowMs: number): boolean {
+    return this.#refilledAtMs - nowMs <= (OUTAGE_LIMITS.writesAtOnce - 1) * OUTAGE_LIMITS.writeEveryMs;
+  }
+
+  spend(nowMs: number): void {
+    this.#refilledAtMs = Math.max(this.#refilledAtMs, nowMs) + OUTAGE_LIMITS.writeEveryMs;
+  }
 }

@@ -1,6 +1,6 @@
 /**
- * Describes what one region reports about one app: the rows of its machines (instances), and the facts that can make a
- * machine unhealthy although its row looks fine, such as a dead worker. Endpoint lists are built from these reports.
+ * Describes what one region reports about one app: the rows of its machines, and the facts that can make a machine
+ * unhealthy although its row looks fine, such as a dead worker. Endpoint lists are built from these reports.
  */
 import type { MachineRow } from "./labels.js";
 import type { Moves } from "./move-notes.js";
@@ -12,9 +12,7 @@ export interface RegionMachines {
   readonly instances: readonly MachineRow[];
   /** Agents of an earlier release do not send this field. */
   readonly hosts?: DownWorkers;
-  /** Notes about machines that have moved to or from another region. */
   readonly moves?: Moves;
-  /** What is out of service, such as drained workers and expired leases. */
   readonly out?: OutOfService;
   /** Missing for a live region. */
   readonly contact?: Contact;

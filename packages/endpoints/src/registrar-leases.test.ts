@@ -1,9 +1,7 @@
 /** When an agent tells its region about a registrar. */
 import { expect, test } from "vitest";
-import { RegistrarLeases } from "./registrar-leases.js";
-import { LEASE_TICKS, type RegistrarState } from "./registrar-state.js";
-import { GATHER_TICKS, isAmongLapses, UnwrittenLapses } from "./unwritten-lapses.js";
-import { couldCoverPods } from "./scheduler-leases.js";
+import { couldCoverPods, LEASE_TICKS, type RegistrarState } from "./leases.js";
+import { GATHER_TICKS, isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
 
 const WELL = { failing: {}, problems: [] };
 const running: RegistrarState = { source: "file", isLapsed: false, boot: "b1", report: JSON.stringify(WELL) };

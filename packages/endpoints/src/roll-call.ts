@@ -1,8 +1,8 @@
 /**
  * An agent that can reach less than half of its region cannot tell whether the other hosts are down, or only gossip is
- * blocked. To find out, every agent in this situation polls the routers (the global index servers). Each router
- * responds with a "roll", the list of that region's agents that have polled it recently. An unreachable host that is on
- * no roll is probably down, so its machines lose their traffic.
+ * blocked. To find out, every agent in this situation polls the routers. Each router responds with a "roll", the list
+ * of that region's agents that have polled it recently. An unreachable host that is on no roll is probably down, so its
+ * machines lose their traffic.
  */
 
 export const ROLL_CALL = {

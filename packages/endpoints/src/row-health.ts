@@ -2,8 +2,7 @@
  * Evaluates the health of a single machine row, for endpoint lists, health reports and explanations.
  *
  * A machine can be unhealthy because of its own row: it is not started, or its address is invalid. It can also be
- * unhealthy for a `Reason` outside its row, such as `drained` or `worker-down`. Its region reports those facts beside
- * the rows, in `hosts` (the workers that are down) and `out` (everything else that is out of service).
+ * unhealthy for a `Reason` outside its row, such as `drained` or `worker-down`.
  */
 import {
   addressOf,
@@ -53,10 +52,7 @@ export function assessRow(
   return { id, worker, reason: outOfServiceReason({ id, worker, isWorkerDown }, out) };
 }
 
-/**
- * Finds the column that names this row's worker, which can differ between tables. A region lists its down workers under
- * each such column, as in `{ worker: { "iad-3": "dead" } }`, and sends the keys even if no worker is down.
- */
+/** Finds the column that names this row's worker, which can differ between tables. */
 function workerColumnOf(row: MachineRow, downByColumn: DownWorkers | undefined): string | undefined {
   const candidates = downByColumn === undefined ? [WORKER_COLUMN] : Object.keys(downByColumn);
   return candidates.find((column) => typeof row[column] === "string" && row[column] !== "");
@@ -77,7 +73,6 @@ export function rowOutOfServiceReason(
  */
 export function explainIfUnhealthy(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
-  // The rules list the column values that a started machine must have, such as `state = started`.
   const unmetColumn = firstUnmetColumn(row, rules);
   if (unmetColumn !== undefined) {
     // The machine is not started. Without a failed check to quote, the text is like "its state is stopped".

@@ -16,7 +16,7 @@ type AppInRegion = Omit<RegionMachines, "region">;
 /** Machines with a lower rank are kept first. */
 const RANK = {
   healthy: 0,
-  usableWhenFailingOpen: 1, // Such a machine may get traffic if its app has no healthy machine.
+  usableWhenFailingOpen: 1,
   startedButExcluded: 2,
   stopped: 3,
   startedWithoutAddress: 4,

@@ -1,42 +1,82 @@
 /**
  * Tracks the state of every host in a region from one agent's point of view, and reports which workers are down.
- * Each host runs one agent, with a unique node id and a worker name such as `iad-3`, which a replacement may reuse.
+ *
+ * If one of 10 hosts becomes unreachable, it is `silent`, and its machines lose their traffic. If 7 do, this agent is
+ * in a _minority_, and may itself be the isolated one. An unreachable host that may still be running is then only
+ * `doubted`, and keeps its traffic. The routers' roll call helps to tell which hosts those are.
  */
-import { HostPresences } from "./host-presences.js";
+import { isMinority, isUpFor } from "@patina/base";
 import {
   type AgentSeen,
-  nameHolderAmong,
+  countsTowardsMajority,
   HOST_STATES,
+  HostContact,
   type HostState,
+  lastKnownStateOf,
+  nameHolderAmong,
   type ObservedHost,
+  type Presence,
   stateOf,
 } from "./host-states.js";
-import type { Roll } from "./roll-call.js";
-import { type Absence, findDownWorkers, isAbsenceRecorded, type WorkersDown } from "./worker-absence.js";
+import type { Exclusion } from "./out.js";
+import { type Roll, ROLL_CALL } from "./roll-call.js";
+
+/** Workers without a running agent. */
+export type WorkersDown = ReadonlyMap<string, Absence>;
+
+export interface Absence {
+  /** How the worker's agent went away, in the form that earlier releases understand. */
+  readonly state: "dead" | "left";
+  /** Why its machines must not be used at all. Undefined while the agent is merely unreachable. */
+  readonly exclusion: Extract<Exclusion, "evicted" | "left" | "renamed"> | undefined;
+  /** The region's replicated database confirms the absence, so it is not only this agent's observation. */
+  readonly isRecorded: boolean;
+  /** The agent is unreachable, and its departure was recorded over an hour ago. */
+  readonly isLongGone?: true;
+}
 
 export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
   /** When this agent lost contact with the node, by its monotonic clock. */
   readonly sinceMs: number;
 }
 
+const WAIT_FOR_ROUTERS_MS = ROLL_CALL.validMs;
+/** These presences end by themselves, for example when a grace period runs out. */
+const TRANSIENT_PRESENCES: readonly Presence[] = ["awaited", "restarting", "catching-up"];
+
+/** How long a host must be silent to be definitely down. An isolated agent notices its isolation sooner than this. */
+const SURE_AFTER_MS = 60_000;
+/** How long a running host may take to notice a network partition, and to appear on the roll. */
+const TIME_TO_JOIN_ROLL_MS = ROLL_CALL.heardMs;
+
+const MERELY_UNREACHABLE = undefined;
+const LIKELIEST_FIRST: readonly Absence["exclusion"][] = [MERELY_UNREACHABLE, "left", "renamed", "evicted"];
+const LONG_GONE_MS = 3_600_000;
+
 export class WorkerHealth {
-  /** Each host's "presence": its state judged by contact alone, such as `up` or `silent` (unreachable). */
-  readonly #presences: HostPresences;
-  /** Each host's final state. It equals the presence, unless the host is `removed` or `waiting` for its worker name. */
+  readonly #contacts = new Map<string, HostContact>();
+  readonly #presences = new Map<string, Presence>();
   readonly #states = new Map<string, HostState>();
   readonly #absences = new Map<string, NodeAbsence | undefined>();
+  /**
+   * The silent hosts that are never doubted. Say iad-3 dies at 9:00, and at 10:00 this agent loses contact with most of
+   * its region. It keeps sending traffic to the hosts that it cannot reach, but must still leave out iad-3.
+   */
+  readonly #definitelyDown: Set<string>;
+  #minoritySinceMs: number | undefined;
+  #roll: Roll | undefined;
+  #mayChangeWithTime = false;
 
   /** `downInLastRun` is the list that this agent saved from `definitelyDownNodes` before its restart. */
   constructor(downInLastRun: readonly string[] = []) {
-    this.#presences = new HostPresences(downInLastRun);
+    this.#definitelyDown = new Set(downInLastRun);
   }
 
   /**
    * Updates the hosts' states, and returns the workers that are down. `agents` must include this agent and all others
    * that have not been evicted. If it includes an evicted agent, it must include all agents with that worker name.
    *
-   * If most hosts are unreachable, this agent may itself be isolated. It then calls `askRouters` for a "roll call", in
-   * which the global index servers list the agents that have recently contacted them.
+   * `askRouters` is called only while most hosts are unreachable.
    */
   evaluate(
     agents: readonly AgentSeen[],
@@ -47,42 +87,37 @@ export class WorkerHealth {
     for (const { node } of agents) if (!this.#states.has(node)) this.#states.set(node, "awaited");
     // Compute all presences before any final state. A replacement for `iad-3` is `waiting` while the old `iad-3` is
     // `up`, so one host's state can depend on another host's presence.
-    const hosts = this.#presences.update(agents, nowMs, askRouters);
+    const hosts = agents.map((agent) => this.#observe(agent, nowMs));
+    this.#updateIsolation(hosts, askRouters, nowMs);
+    for (const host of hosts) this.#settlePresence(host, nowMs);
     for (const host of hosts) {
       const { agent } = host;
-      this.#states.set(agent.node, stateOf(agent, this.#presences.byNode));
+      this.#states.set(agent.node, stateOf(agent, this.#presences));
       this.#absences.set(agent.node, this.#currentAbsence(host, nowMs));
     }
     return findDownWorkers(hosts);
   }
 
-  #currentAbsence(host: ObservedHost, nowMs: number): NodeAbsence | undefined {
-    const countsAsAbsent = HOST_STATES[host.presence].isMissed;
-    if (!countsAsAbsent) return undefined;
-    const sinceMs = this.#presences.contactWith(host.agent.node).unreachableSinceMs ?? nowMs;
-    return { sinceMs, isRecorded: isAbsenceRecorded(host) };
-  }
-
   /** The agent saves this list for its next run. */
   get definitelyDownNodes(): readonly string[] {
-    return this.#presences.definitelyDown.list();
+    return [...this.#definitelyDown];
   }
 
   /** When this agent lost contact with most of its region. Undefined while it reaches at least half. */
   get minoritySinceMs(): number | undefined {
-    return this.#presences.isolation.minoritySinceMs;
+    return this.#minoritySinceMs;
   }
 
   /** Whether this agent is in such a minority, and a router is telling it which other agents are still running. */
   get hasRollCall(): boolean {
-    return this.minoritySinceMs !== undefined && this.#presences.isolation.roll !== undefined;
+    return this.#minoritySinceMs !== undefined && this.#roll !== undefined;
   }
 
   /**
    * Whether the result may change with time alone, because a host is in a grace period or the routers are being asked.
    */
   get mayChangeWithTime(): boolean {
-    return this.#presences.mayChangeWithTime;
+    return this.#mayChangeWithTime;
   }
 
   /** Returns the node's state, or undefined if the node has never been evaluated. */
@@ -92,11 +127,177 @@ export class WorkerHealth {
 
   /** Returns the first of these nodes whose state lets it hold its worker name. */
   nameHolderAmong(nodes: readonly string[]): string | undefined {
-    return nameHolderAmong(nodes, this.#presences.byNode);
+    return nameHolderAmong(nodes, this.#presences);
   }
 
   /** Returns the node's absence, or undefined unless its presence is `silent`, `stopped` or `gone`. */
   absenceOf(node: string): NodeAbsence | undefined {
     return this.#absences.get(node);
   }
+
+  #observe(agent: AgentSeen, nowMs: number): ObservedHost {
+    // After this agent restarts, each host gets a grace period to make contact. A host that was already down before the
+    // restart must get no grace period, so it is marked as `wasDead`.
+    const facts = this.#definitelyDown.has(agent.node) ? { ...agent, wasDead: true } : agent;
+    return { agent, presence: this.#contactWith(agent.node).observe(facts, nowMs) };
+  }
+
+  #updateIsolation(hosts: readonly ObservedHost[], askRouters: () => Roll | undefined, nowMs: number): void {
+    const check = checkMajority(hosts, askRouters);
+    // An agent that its clone has displaced gets no replies from anyone. In a region of two it still makes up half,
+    // and would otherwise take the traffic from its healthy peer.
+    const isDisplaced = hosts.some(({ agent }) => agent.isContested === true);
+    this.#minoritySinceMs = check.isMinority || isDisplaced ? (this.#minoritySinceMs ?? nowMs) : undefined;
+    this.#roll = check.roll;
+    this.#mayChangeWithTime = check.isAskingRouters;
+  }
+
+  /** Records the host's presence. In a minority, `silent` changes to `doubted` if the host may still be running. */
+  #settlePresence(host: ObservedHost, nowMs: number): void {
+    const { node } = host.agent;
+    this.#updateDefinitelyDown(host, nowMs);
+    const isUncertain = host.presence === "silent" && this.#mayBeRunning(host);
+    if (isUncertain || TRANSIENT_PRESENCES.includes(host.presence)) this.#mayChangeWithTime = true;
+    if (isUncertain && this.#getsBenefitOfDoubt(node, nowMs)) host.presence = "doubted";
+    this.#presences.set(node, host.presence);
+  }
+
+  /** Without new evidence, the earlier verdict stands. */
+  #updateDefinitelyDown(host: ObservedHost, nowMs: number): void {
+    const { node, departure } = host.agent;
+    // A host with a departure needs no entry, because `#mayBeRunning` reads the departure itself.
+    if (host.presence !== "silent" || departure !== undefined || isSeenOnlyByRouters(host, this.#roll))
+      this.#definitelyDown.delete(node);
+    else if (this.#isSilenceConclusive(node, nowMs)) this.#definitelyDown.add(node);
+  }
+
+  #isSilenceConclusive(node: string, nowMs: number): boolean {
+    // This agent reaches at least half of its region, so a long silence is the host's fault.
+    if (this.#minoritySinceMs === undefined) return this.#contactWith(node).unreachableForMs(nowMs) >= SURE_AFTER_MS;
+    // This agent may be isolated. A host that is not on the roll is down only if it has had time to get onto it.
+    return this.#roll?.isWhole === true && nowMs - this.#minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
+  }
+
+  #mayBeRunning(host: ObservedHost): boolean {
+    // A host with a departure is down, unless the roll shows otherwise.
+    if (host.agent.departure !== undefined) return isSeenOnlyByRouters(host, this.#roll);
+    return !this.#definitelyDown.has(host.agent.node);
+  }
+
+  /** Whether a silent host that may still be running should get traffic. */
+  #getsBenefitOfDoubt(node: string, nowMs: number): boolean {
+    if (this.#minoritySinceMs === undefined) return false; // An agent in the majority trusts its own view.
+    const previousPresence = this.#presences.get(node);
+    // The host has only just fallen silent, or was already doubted. This agent's isolation may be the only cause.
+    if (previousPresence !== "silent") return true;
+    // The host was already silent, and has lost its traffic. When most hosts really die at once, some fall silent
+    // before this agent notices the minority, and their traffic must not return. So the host gets traffic again only if
+    // it is on the roll, or if no router responds in time, which suggests that this agent is the isolated one.
+    if (this.#roll !== undefined) return this.#roll.nodes.includes(node);
+    return nowMs - this.#minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
+  }
+
+  #currentAbsence(host: ObservedHost, nowMs: number): NodeAbsence | undefined {
+    const countsAsAbsent = HOST_STATES[host.presence].isMissed;
+    if (!countsAsAbsent) return undefined;
+    const sinceMs = this.#contactWith(host.agent.node).unreachableSinceMs ?? nowMs;
+    return { sinceMs, isRecorded: isAbsenceRecorded(host) };
+  }
+
+  #contactWith(node: string): HostContact {
+    let contact = this.#contacts.get(node);
+    if (contact === undefined) {
+      contact = new HostContact();
+      this.#contacts.set(node, contact);
+    }
+    return contact;
+  }
+}
+
+interface MajorityCheck {
+  readonly isMinority: boolean;
+  readonly isAskingRouters: boolean;
+  /** Undefined unless a router was asked and has responded. */
+  readonly roll: Roll | undefined;
+}
+
+/** Determines whether this agent is in a minority, which means that it reaches less than half of its region. */
+function checkMajority(hosts: readonly ObservedHost[], askRouters: () => Roll | undefined): MajorityCheck {
+  // An unreachable host stops being a voter once a majority has recorded its departure.
+  const voters = hosts.filter(({ agent, presence }) => countsTowardsMajority(agent, presence));
+  const departed = hosts.filter(
+    ({ agent, presence }) => presence === "silent" && !countsTowardsMajority(agent, presence),
+  );
+  // Even a suspect does not count as responding. An isolated agent suspects all its peers before it declares any peer
+  // dead, so it notices its isolation in time.
+  const responding = voters.filter(({ agent }) => isUpFor("work", agent.state));
+
+  // Departures can hide a minority. Suppose that a firewall cuts off three of five hosts, one at a time. A majority
+  // records each departure: 4 of 5, then 3 of 4, then 2 of 3. The last two hosts now see themselves as the whole
+  // region. So if the departed hosts could change the result, ask the routers which of those hosts are still running.
+  const isAskingRouters = isMinority(responding.length, voters.length + departed.length);
+  const roll = isAskingRouters ? askRouters() : undefined;
+  const departedButRunning = departed.filter((host) => isSeenOnlyByRouters(host, roll));
+  return {
+    isAskingRouters,
+    roll,
+    isMinority: isMinority(responding.length, voters.length + departedButRunning.length),
+  };
+}
+
+/** Whether the host is unreachable from this agent, but has contacted a router. */
+function isSeenOnlyByRouters({ agent, presence }: ObservedHost, roll: Roll | undefined): boolean {
+  return presence === "silent" && roll?.nodes.includes(agent.node) === true;
+}
+
+/**
+ * Machine rows name a worker, and several hosts can have had that name, for example after a host was replaced. A worker
+ * is up if any of its hosts is. Otherwise, the host that is likeliest to return determines how it is reported.
+ *
+ * For example, the old `iad-3` was evicted, and its replacement has just become unreachable. The worker is reported as
+ * merely unreachable, so an app without healthy machines may still fall back on it.
+ */
+function findDownWorkers(hosts: readonly ObservedHost[]): WorkersDown {
+  const down = new Map<string, Absence>();
+  const up = new Set<string>();
+  for (const host of hosts) {
+    const { worker } = host.agent;
+    if (worker === undefined) continue;
+    if (HOST_STATES[host.presence].traffic === "yes") {
+      up.add(worker);
+      continue;
+    }
+    const absence = describeAbsence(host);
+    if (isLikelierToReturn(absence, down.get(worker))) down.set(worker, absence);
+  }
+  for (const worker of up) down.delete(worker);
+  return down;
+}
+
+function describeAbsence(host: ObservedHost): Absence {
+  const { agent, presence } = host;
+  const isRecorded = isAbsenceRecorded(host);
+  // A host that is back still counts as evicted until its changes have arrived.
+  if (presence === "catching-up") return { state: "dead", exclusion: "evicted", isRecorded };
+  const state = lastKnownStateOf(agent) === "left" ? "left" : "dead";
+  if (presence === "gone") return { state, exclusion: agent.isFormerName === true ? "renamed" : "evicted", isRecorded };
+  if (presence === "stopped") return { state, exclusion: "left", isRecorded };
+  const isLongGone = (agent.departure?.agoMs ?? 0) > LONG_GONE_MS;
+  if (isLongGone) return { state, exclusion: MERELY_UNREACHABLE, isRecorded, isLongGone };
+  return { state, exclusion: MERELY_UNREACHABLE, isRecorded };
+}
+
+/** Evictions and clean stops always count as recorded. An unreachable host needs a record of its departure. */
+function isAbsenceRecorded({ agent, presence }: ObservedHost): boolean {
+  return presence !== "silent" || agent.departure !== undefined;
+}
+
+/** The exclusion decides. Among equals, an unrecorded absence comes first, then a recent one, then a long one. */
+function isLikelierToReturn(one: Absence, other: Absence | undefined): boolean {
+  if (other === undefined) return true;
+  if (one.exclusion !== other.exclusion) {
+    return LIKELIEST_FIRST.indexOf(one.exclusion) < LIKELIEST_FIRST.indexOf(other.exclusion);
+  }
+  if (!one.isRecorded) return true;
+  return other.isLongGone === true && one.isLongGone !== true;
 }

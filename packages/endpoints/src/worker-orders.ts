@@ -16,8 +16,8 @@ export interface AbsenceRecord {
   readonly awayMs: number;
   readonly isRemoved?: true;
   /**
-   * Set once the removed host's machine rows have been deleted. It is the region's generation at that time, a number
-   * that changes with each restore from a backup. If it has changed since, the rows may be back.
+   * Set once the removed host's machine rows have been deleted. It is the region's generation at that time. If it has
+   * changed since, the rows may be back.
    */
   readonly droppedIn?: number;
 }

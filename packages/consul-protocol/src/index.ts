@@ -6,14 +6,14 @@
  */
 export { BOUNDARY } from "./boundary.js";
 export type { Entries, Entry } from "./boundary-entries.js";
-export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
-export { addIdentityRoutes, type Self } from "./identity-routes.js";
-export { toRelayedAnswer, type RelayedAnswer } from "./relay.js";
 export { type Check, completeCheck, readSeparateCheck, type SeparateCheck } from "./check.js";
 export { CHECK_STATUSES, type CheckStatus } from "./check-schema.js";
 export { type Dialect, isRecord, normalizeFieldName, normalizeFields, UnsupportedCheck } from "./fields.js";
+export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
+export { addIdentityRoutes, type Self } from "./identity-routes.js";
 export { LISTED_FIELDS } from "./listed-fields.js";
-export { unsupportedScopesIn, SCOPES } from "./scopes.js";
-export { defaultPort, readService, type Service } from "./service.js";
-export { checkOf, INDEXES, nodeId, consulServiceFields, taggedAddressesFor } from "./shapes.js";
+export { type RelayedAnswer, toRelayedAnswer } from "./relay.js";
+export { SCOPES, unsupportedScopesIn } from "./scopes.js";
+export { defaultPort, readService, type Service, taggedAddressesFor } from "./service.js";
+export { checkOf, consulServiceFields, INDEXES, nodeId } from "./shapes.js";
 export { readWeight, weightTags } from "./weights.js";

@@ -5,12 +5,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { appNameProblem } from "@patina/base";
-import { isReservedTag, parseAddress } from "@patina/endpoints";
+import { isIpv4, isIpv6, isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { type Check, readCheck } from "./check.js";
-import { type Dialect, type Fields, normalizeFields, SERVICE_FIELDS, ignoredFieldWarnings } from "./fields.js";
+import { type Dialect, type Fields, ignoredFieldWarnings, normalizeFields, SERVICE_FIELDS } from "./fields.js";
 import { ConsulError } from "./http.js";
-import { taggedAddressesFor } from "./shapes.js";
 import { identifier, normalizeAndValidate } from "./validation.js";
 import { resolveWeight } from "./weights.js";
 
@@ -146,4 +145,10 @@ function asRegistered(fields: z.output<typeof schema>): Pick<Service, "asRegiste
   const { tags, taggedaddresses: taggedAddresses, enabletagoverride: overridesTags } = fields;
   const isUsual = !overridesTags && Object.keys(taggedAddresses).length === 0 && !tags.some(isReservedTag);
   return isUsual ? {} : { asRegistered: { tags, taggedAddresses, overridesTags } };
+}
+
+/** Builds Consul's `TaggedAddresses` for the host's IP family. A host name gets none. */
+export function taggedAddressesFor<T>(host: string, value: T): Record<string, T> {
+  if (isIpv4(host)) return { lan_ipv4: value, wan_ipv4: value };
+  return isIpv6(host) ? { lan_ipv6: value, wan_ipv6: value } : {};
 }

@@ -4,9 +4,9 @@
  * nothing in Patina, such as a check's `ExposedPort`.
  */
 import { hash32 } from "@patina/base";
-import { isIpv4, isIpv6, isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
+import { isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
 import type { CheckStatus } from "./check-schema.js";
-import type { Service } from "./service.js";
+import { type Service, taggedAddressesFor } from "./service.js";
 
 /** The 0 is a placeholder, which the code for blocking queries replaces with the response's index. */
 export const INDEXES = { CreateIndex: 1, ModifyIndex: 0 } as const;
@@ -64,10 +64,4 @@ export function checkOf(
     ...unused,
     ...INDEXES,
   };
-}
-
-/** Builds Consul's `TaggedAddresses` for the host's IP family. A host name gets none. */
-export function taggedAddressesFor<T>(host: string, value: T): Record<string, T> {
-  if (isIpv4(host)) return { lan_ipv4: value, wan_ipv4: value };
-  return isIpv6(host) ? { lan_ipv6: value, wan_ipv6: value } : {};
 }

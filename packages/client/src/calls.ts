@@ -2,7 +2,7 @@
  * Implements the client's failover: it sends a request to one agent after another, until one responds or the call's
  * deadline passes. An agent that fails is demoted, which means that later calls ask it last.
  */
-import type { Agents, Ask } from "./agents.js";
+import { type Agents, type Ask, TRIAL_WITHIN_MS } from "./agents.js";
 import {
   errorIn,
   type Failure,
@@ -16,7 +16,6 @@ import {
   writeError,
 } from "./failure.js";
 import { PatinaError } from "./patina-error.js";
-import { TRIAL_WITHIN_MS } from "./preference.js";
 import { LinkedController } from "./signals.js";
 
 export interface Caller {

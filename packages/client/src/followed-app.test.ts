@@ -1,12 +1,11 @@
 /** Which agent a followed app listens to, and the age that it reports. The agents are scripted, and the clock is simulated. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { AVOID_SLOW_FOR_MS } from "./better-agent.js";
 import { followApp, type LiveApp } from "./followed-app.js";
 import { Transit, UNREPORTED_MS } from "./list-age.js";
 import { connect } from "./patina.js";
 import type { Placement } from "./placement.js";
-import { SEARCH_EVERY_MAX_MS } from "./search-timer.js";
-import { KEEP_NEWER_MS } from "./older-lists.js";
+import { AVOID_SLOW_FOR_MS, SEARCH_EVERY_MAX_MS } from "./scout.js";
+import { KEEP_NEWER_MS } from "./watching.js";
 
 const KEEP_ALIVE_MS = 4000;
 const NO_ROUTER = "(all others)";

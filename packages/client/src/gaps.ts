@@ -7,10 +7,7 @@
  */
 import type { EndpointList, PlacedRegion, Placement } from "./placement.js";
 
-/**
- * An app's endpoint list, from a watch or from a response of `/endpoints`. `missing` names the regions for which the
- * agent has no data. Only a watch's list has `regions`, which gives each region's freshness (`grade`).
- */
+/** An app's endpoint list, from a watch or from a response of `/endpoints`. Only a watch's list has `regions`. */
 export type Listing = Partial<
   Pick<Placement, "complete" | "endpoints" | "missing" | "regions"> & Pick<EndpointList, "ageMs">
 >;
@@ -28,8 +25,8 @@ const INCOMPLETE = "incomplete list";
 /** The response has no `endpoints` field at all. */
 const NO_LIST = "no list";
 /**
- * The agent cannot tell which regions it lacks, for example because it cannot reach the global index of apps. Such an
- * agent reports a placeholder in parentheses instead of a region's name.
+ * The agent cannot tell which regions it lacks, for example because it cannot reach the routers. Such an agent reports
+ * a placeholder in parentheses instead of a region's name.
  */
 const UNKNOWN_REGIONS = "unnamed regions";
 

@@ -40,8 +40,8 @@ interface Renewal {
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
 /**
- * The lease names that are reserved for `patina register` (a "registrar"). That command uses the same API route, so the
- * agent must accept these names, and only the client can reject them.
+ * The lease names that are reserved for `patina register`. That command uses the same API route, so the agent must
+ * accept these names, and only the client can reject them.
  */
 const REGISTRARS = /^(docker|file|consul|k8s:.*)$/s;
 /** An empty name, `.` and `..` cannot be a segment of a URL's path. */

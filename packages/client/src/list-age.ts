@@ -1,6 +1,6 @@
 /**
- * Tracks how far out of date a client's cached endpoint list can be, without relying on synchronised clocks. The list
- * comes from a watch, a long HTTP response in which an agent sends lines of JSON. Its age is the sum of three times:
+ * Tracks how far out of date a client's cached endpoint list can be, without relying on synchronised clocks. Its age is
+ * the sum of three times:
  *
  * 1. The age that the agent reports in an `AgeLine`, such as 200 ms.
  * 2. The time that this line spent in the network, such as 50 ms, which `Transit` estimates.
@@ -9,7 +9,7 @@
 import type { Placement } from "./placement.js";
 
 /** The line that an agent sends after each change and as a keep-alive, if a watch asks for ages. */
-export interface AgeLine {
+interface AgeLine {
   /** The age of the list as of the preceding lines. It is omitted if the agent cannot tell. */
   readonly ageMs?: number;
   /** The time since the request arrived, on the agent's clock. */
@@ -95,4 +95,27 @@ export class Transit {
 
 export function isAgeLine(event: unknown): event is AgeLine {
   return typeof event === "object" && event !== null && "openMs" in event;
+}
+
+/** Holds the events of one connection back until their age line has arrived, which the network may deliver later. */
+export class AgeLineBuffer {
+  readonly #transit: Transit;
+  readonly #waiting: unknown[] = [];
+
+  constructor(requestSentMs: number) {
+    this.#transit = new Transit(requestSentMs);
+  }
+
+  /**
+   * Adds events, and releases all up to the last age line. Returns undefined if there is no such line yet. `ageMs`
+   * includes the line's time in the network, and is undefined if the agent cannot tell the age.
+   */
+  add(events: readonly unknown[]): { events: unknown[]; ageMs: number | undefined } | undefined {
+    this.#waiting.push(...events);
+    const ready = this.#waiting.splice(0, this.#waiting.findLastIndex(isAgeLine) + 1);
+    const line = ready.at(-1);
+    if (!isAgeLine(line)) return undefined;
+    const delayMs = this.#transit.delayMs(line, performance.now());
+    return { events: ready, ageMs: line.ageMs === undefined ? undefined : line.ageMs + delayMs };
+  }
 }

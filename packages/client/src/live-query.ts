@@ -5,10 +5,32 @@
  */
 import type { Ask } from "./agents.js";
 import { PatinaError } from "./patina-error.js";
-import { caughtUpHeaders, type Reader } from "./reading.js";
-import { type LiveEvent, LiveRows } from "./rows.js";
+import { caughtUpHeaders, objectOf, type Reader } from "./reading.js";
 import { follow, type Stream } from "./streams.js";
 import type { Statement } from "./values.js";
+
+type Cells = readonly unknown[];
+
+/**
+ * The agent first sends the columns, the rows and `eoq` (end of query), and then an event for each changed row. A row's
+ * rank is its position in the query's order.
+ */
+type LiveEvent =
+  | { readonly columns: readonly string[] }
+  | { readonly row: readonly [id: number, cells: Cells, rank?: number] }
+  | { readonly eoq: { readonly change_id?: number } }
+  | {
+      readonly change: readonly [
+        kind: "insert" | "update" | "delete",
+        id: number,
+        cells: Cells,
+        change: number,
+        rank?: number,
+      ];
+    }
+  /** Marks a point at which no transaction is half applied. `take` ignores it; the caller yields the rows there. */
+  | { readonly mark: true }
+  | { readonly error: string; readonly code?: string; readonly hint?: string };
 
 /** A live query reconnects after these errors. The next request then either continues it, or fails permanently. */
 const TRANSIENT_CODES = ["not-ready", "internal", "subscription-unknown"];
@@ -27,7 +49,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
   }
 }
 
-/** Tells `follow`, which reconnects after failures, which request starts or resumes the query. */
+/** Builds the request that starts or resumes the query. */
 class Subscription implements Stream<LiveEvent> {
   readonly rows = new LiveRows();
   /** Whether the connected agent sends `mark` events. Agents of earlier releases do not. */
@@ -72,4 +94,55 @@ function throwIfPermanent({ code = "sql-error", error, hint }: Extract<LiveEvent
   // `lagged` means that this client has fallen too far behind, which reconnecting fixes.
   if (!TRANSIENT_CODES.includes(code) && !error.startsWith("lagged"))
     throw new PatinaError(code, error, { status: 400, hint });
+}
+
+/** The query's current result. */
+class LiveRows {
+  #columns: readonly string[] = [];
+  readonly #rows = new Map<number, { readonly cells: Cells; readonly rank: number }>();
+  #hasInitialRows = false;
+  /** The rows that the consumer last received, as JSON. Undefined before the first result. */
+  #lastYielded: string | undefined;
+  /** The number of the last change, or 0 until the initial rows are complete. */
+  lastChange = 0;
+
+  take(event: LiveEvent): void {
+    if ("columns" in event) {
+      this.#columns = event.columns;
+      this.#rows.clear();
+      this.#hasInitialRows = false;
+      this.lastChange = 0;
+    } else if ("row" in event) {
+      const [id, cells, rank = 0] = event.row;
+      this.#rows.set(id, { cells, rank });
+    } else if ("eoq" in event) {
+      this.#hasInitialRows = true;
+      this.lastChange = event.eoq.change_id ?? 0;
+    } else if ("change" in event) {
+      const [kind, id, cells, changeNumber, rank = 0] = event.change;
+      if (kind === "delete") this.#rows.delete(id);
+      else this.#rows.set(id, { cells, rank });
+      this.lastChange = changeNumber;
+    }
+  }
+
+  /**
+   * Whether the rows are complete, and have changed since the last call. After a reconnect, the same rows may arrive
+   * again.
+   */
+  hasChangedSinceLastCheck(): boolean {
+    if (!this.#hasInitialRows) return false;
+    const text = JSON.stringify(this.#sorted());
+    const hasChanged = text !== this.#lastYielded;
+    this.#lastYielded = text;
+    return hasChanged;
+  }
+
+  objects<T>(): T[] {
+    return this.#sorted().map((cells) => objectOf<T>(this.#columns, cells));
+  }
+
+  #sorted(): Cells[] {
+    return [...this.#rows.values()].sort((a, b) => a.rank - b.rank).map(({ cells }) => cells);
+  }
 }

@@ -5,13 +5,13 @@
  */
 import { Agents } from "./agents.js";
 import { call } from "./calls.js";
-import { endable } from "./endable.js";
 import { live } from "./live-query.js";
 import { PatinaError } from "./patina-error.js";
 import type { EndpointList, Placement } from "./placement.js";
 import { getRow, query, type Reader } from "./reading.js";
 import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, type WatchOptions } from "./resolving.js";
 import { LinkedController } from "./signals.js";
+import { endable } from "./streams.js";
 import { fetchTrusting } from "./trusting-fetch.js";
 import { statementOf } from "./values.js";
 import { watch } from "./watching.js";
@@ -164,7 +164,6 @@ function createClient<Tables extends Schema>(agents: Agents, options: CallOption
   const patina: Client<Tables> = {
     resolve: async (app, wanted = {}) => withSignal(wanted.signal, async (scoped) => resolve(scoped, app, wanted)),
     endpoints: async (app, wanted = {}) => withSignal(wanted.signal, async (scoped) => endpoints(scoped, app, wanted)),
-    // `endable` lets the application close a stream even while the stream is waiting for its next event.
     watch: (app, wanted = {}) => endable(reader, (scoped) => watch(scoped, app, wanted), wanted.signal),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
     live: (sql, ...values) => endable(reader, (scoped) => live({ ...scoped, acceptBehind }, statementOf(sql, values))),

@@ -7,7 +7,6 @@
  * wheel. A retry builds a wheel without the machines that the request has tried, and picks a random position.
  */
 import type { Endpoint } from "./placement.js";
-import { machineAt, type Slice, type Wheel, wheelOf } from "./wheel.js";
 
 /**
  * How long first attempts avoid a failed machine. By then, a machine that has really died has usually left the list.
@@ -26,6 +25,21 @@ export const FAILURES_MAX = 1024;
  * requests.
  */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
+
+/** A machine with its part of the traffic, relative to the other parts. */
+interface Slice {
+  readonly machine: Endpoint;
+  readonly part: number;
+}
+
+/**
+ * `ends` holds the running totals of the machines' parts. For example, the parts 1, 3 and 4 give slices that end at 1,
+ * 4 and 8. The position 0.25 is the point 2 of 8, and so selects the second machine.
+ */
+interface Wheel {
+  readonly machines: readonly Endpoint[];
+  readonly ends: readonly number[];
+}
 
 export class Picker {
   readonly #now: () => number;
@@ -125,4 +139,22 @@ function divideTraffic(endpoints: readonly Endpoint[]): Slice[] {
 
 function sumOf(slices: readonly Slice[]): number {
   return slices.reduce((sum, { part }) => sum + part, 0);
+}
+
+function wheelOf(slices: readonly Slice[]): Wheel {
+  let sum = 0;
+  return { machines: slices.map(({ machine }) => machine), ends: slices.map(({ part }) => (sum += part)) };
+}
+
+/** Finds the machine at a position on the wheel by binary search. `position` is at least 0, and below 1. */
+function machineAt({ machines, ends }: Wheel, position: number): Endpoint | undefined {
+  const point = position * (ends.at(-1) ?? 0);
+  let low = 0;
+  let high = machines.length - 1;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (point < (ends[middle] ?? 0)) high = middle;
+    else low = middle + 1;
+  }
+  return machines[low];
 }

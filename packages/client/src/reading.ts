@@ -4,7 +4,6 @@
  */
 import { type Answer, call } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
-import { objectOf } from "./rows.js";
 import type { Follower } from "./streams.js";
 import { keyQueryOf, type Statement } from "./values.js";
 
@@ -69,4 +68,8 @@ export async function getRow<Row>(
 
 export function caughtUpHeaders({ acceptBehind }: Reader): Readonly<Record<string, string>> {
   return acceptBehind ? {} : { "patina-caught-up": "required" };
+}
+
+export function objectOf<T>(columns: readonly string[], cells: readonly unknown[]): T {
+  return Object.fromEntries(columns.map((column, i) => [column, cells[i]])) as T;
 }

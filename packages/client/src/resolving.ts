@@ -40,7 +40,7 @@ export async function endpoints(caller: Caller, app: string, options: EndpointsO
 }
 
 /** Query parameters by name. A list repeats its parameter, and undefined omits it. */
-type Wanted = Readonly<Record<string, string | number | readonly string[] | undefined>>;
+export type Wanted = Readonly<Record<string, string | number | readonly string[] | undefined>>;
 
 export function selectionOf({ near, tags, regions }: WatchOptions): Wanted {
   return { near, tag: tags, regions: regions?.join(",") };
@@ -53,10 +53,7 @@ export function pathOf(app: string, route: string, wanted: Wanted): string {
   return `/v1/apps/${segmentOf(app)}/${route}${query.toString() === "" ? "" : "?"}${query.toString()}`;
 }
 
-/**
- * Builds a lookup. Statuses 404 and 503 are accepted, because they come with the results `absent` and `unknown`. After
- * a failover, the client compares two agents' lists with `isNoWorse`, to decide when to return to its preferred agent.
- */
+/** Builds a lookup. Statuses 404 and 503 are accepted, because they come with the results `absent` and `unknown`. */
 export function listCall<T extends Listing>(app: string, route: string, wanted: Wanted): Call<T> {
   const read = (answer: Answer): T => resultIn(answer, app) as T;
   return { path: pathOf(app, route, wanted), isNoWorse, accept: [404, 503], read };

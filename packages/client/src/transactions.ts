@@ -28,7 +28,7 @@ export async function transact<Tables extends Schema>(
   patina: Patina<Tables>,
   statements: readonly Statement[],
 ): Promise<Transaction> {
-  const reader = readerOf(patina); // The client's agents and options. A user's test double of the client has none.
+  const reader = readerOf(patina);
   if (reader === undefined) {
     const hint = "Pass what connect or withOptions has returned. In a test, give connect a fetch of your own.";
     throw new PatinaError("bad-request", "a stand-in for the client cannot run a transaction", { status: 400, hint });

@@ -1,14 +1,13 @@
 /**
- * Applies the events of a watch to an app's placement, which lists the app's regions and endpoints. The agent first
- * sends a `snapshot` of the whole placement. It then sends `region` when a region changes or appears, and `gone` when
- * the app leaves a region. `lagged` and `reset` discard the placement, and are followed by a new snapshot.
+ * Applies the events of a watch to an app's placement. The agent first sends a `snapshot` of the whole placement. It
+ * then sends `region` when a region changes or appears, and `gone` when the app leaves a region. `lagged` and `reset`
+ * discard the placement, and are followed by a new snapshot.
  */
 import type { PlacedRegion, Placement } from "./placement.js";
 
 /** The app's endpoint list after a change. `token` is the position from which the watch can resume. */
 type Listed = Pick<Placement, "endpoints" | "complete"> & { readonly token: string };
 
-/** An event of a watch. */
 export type WatchEvent =
   | {
       readonly snapshot: Omit<Placement, "result" | "missing"> & { readonly missing?: unknown };

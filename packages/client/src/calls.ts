@@ -27,6 +27,12 @@ export interface Caller {
   readonly signal: AbortSignal | undefined;
 }
 
+/** A client's agents, and its `CallOptions` with the defaults filled in. */
+export interface ClientSettings extends Caller {
+  readonly acceptBehind: boolean;
+  readonly onRetry: ((error: PatinaError) => void) | undefined;
+}
+
 /** A response whose body has been read completely. */
 export interface Answer {
   readonly status: number;

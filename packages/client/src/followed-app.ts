@@ -3,14 +3,15 @@
  * the app's endpoint list up to date through a watch in the background, so that `pick` can choose a machine for each
  * request without contacting an agent.
  */
+import type { ClientSettings } from "./calls.js";
 import { estimatedAgeMs, ListAge } from "./list-age.js";
-import { type Patina, readerOf, type Schema } from "./patina.js";
+import { type Patina, type Schema, settingsOf } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
 import { Picker } from "./picking.js";
 import type { Endpoint, Placement } from "./placement.js";
 import type { WatchOptions } from "./resolving.js";
 import { LinkedController, pause } from "./signals.js";
-import { type Follower, RETRY_MAX_MS } from "./streams.js";
+import { RETRY_MAX_MS } from "./streams.js";
 import { warnOfRetries } from "./warnings.js";
 import { AGE } from "./watching.js";
 
@@ -65,10 +66,10 @@ export async function followApp<Tables extends Schema>(
   app: string,
   options: WatchOptions = {},
 ): Promise<LiveApp> {
-  const clientSettings = readerOf(patina);
-  const closing = new LinkedController(clientSettings?.signal, options.signal);
+  const settings = settingsOf(patina);
+  const closing = new LinkedController(settings?.signal, options.signal);
   const { signal } = closing;
-  const follower = new AppFollower(clientSettings);
+  const follower = new AppFollower(settings);
   const { picker } = follower;
   const running = follower.run(patina, app, { ...options, signal }).finally(() => closing.release());
   await Promise.race([follower.firstList, running]);
@@ -103,7 +104,7 @@ class AppFollower {
   readonly firstList: Promise<void>;
   /** Whether every region contributed to the latest list. */
   isComplete = false;
-  readonly #clientSettings: Follower | undefined;
+  readonly #settings: ClientSettings | undefined;
   /** The watch gets this under the option `AGE`, and keeps it up to date. Until then, the age is infinite. */
   readonly #reportedAge = new ListAge();
   /** A fallback for the `watch` of a user's test double, which ignores that option. */
@@ -111,8 +112,8 @@ class AppFollower {
   #phase: "awaiting-first-list" | "following" | "failing" = "awaiting-first-list";
   #resolveFirstList = (): void => undefined;
 
-  constructor(clientSettings: Follower | undefined) {
-    this.#clientSettings = clientSettings;
+  constructor(settings: ClientSettings | undefined) {
+    this.#settings = settings;
     this.firstList = new Promise((resolve) => (this.#resolveFirstList = resolve));
   }
 
@@ -147,7 +148,7 @@ class AppFollower {
 
   /** Passes every error to the user's `onRetry`. Without one, it warns once per outage. */
   #report(error: PatinaError): void {
-    if (this.#clientSettings?.onRetry !== undefined) this.#clientSettings.onRetry(error);
+    if (this.#settings?.onRetry !== undefined) this.#settings.onRetry(error);
     else if (this.#phase !== "failing") warnOfRetries(error);
     this.#phase = "failing";
   }

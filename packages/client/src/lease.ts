@@ -3,8 +3,8 @@
  * agent for as long as the scheduler runs. If the scheduler dies, the lease expires and its machines count as
  * unhealthy, because nothing is keeping their rows up to date.
  */
-import { call, type Caller } from "./calls.js";
-import { type Patina, readerOf, type Schema } from "./patina.js";
+import { call, type Caller, type ClientSettings } from "./calls.js";
+import { type Patina, type Schema, settingsOf } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
 import { LinkedController } from "./signals.js";
 import { warn } from "./warnings.js";
@@ -57,14 +57,14 @@ export async function holdLease<Tables extends Schema>(
   name: string,
   { onRestore }: LeaseOptions = {},
 ): Promise<Lease> {
-  const reader = readerForLease(patina, name);
+  const settings = settingsForLease(patina, name);
   const path = `/v1/registrars/${encodeURIComponent(name)}`;
-  const granted = await renew(reader, path);
+  const granted = await renew(settings, path);
   const { worker } = granted;
   let knownGeneration = granted.generation;
-  const closed = new LinkedController(reader.signal);
+  const closed = new LinkedController(settings.signal);
   const closedSignal = closed.signal;
-  const renewer = { ...reader, timeoutMs: Math.min(reader.timeoutMs, ANSWER_WITHIN_MS) };
+  const renewer = { ...settings, timeoutMs: Math.min(settings.timeoutMs, ANSWER_WITHIN_MS) };
   // The renewal in progress, if any. No other renewal starts until it has finished.
   let renewal: Promise<void> | undefined;
   let isFailing = false;
@@ -79,7 +79,7 @@ export async function holdLease<Tables extends Schema>(
       knownGeneration = generation;
     } catch (thrown) {
       if (closedSignal.aborted) return;
-      if (reader.onRetry !== undefined) reader.onRetry(thrown as PatinaError);
+      if (settings.onRetry !== undefined) settings.onRetry(thrown as PatinaError);
       else if (!isFailing) warn(`cannot renew the lease ${name}, and keeps trying: ${(thrown as Error).message}`);
       isFailing = true;
     }
@@ -100,27 +100,27 @@ export async function holdLease<Tables extends Schema>(
       await renewal; // A renewal that arrived after the deletion would recreate the lease.
       const request = { path: `${path}?worker=${encodeURIComponent(worker)}`, method: "DELETE", read: () => undefined };
       // The release must work even after the client's signal has aborted.
-      await call({ ...reader, signal: undefined }, request);
+      await call({ ...settings, signal: undefined }, request);
     },
   };
 }
 
 /** Checks that this client can hold a lease with this name, and returns the client's internal settings. */
-function readerForLease(patina: object, name: string): NonNullable<ReturnType<typeof readerOf>> {
+function settingsForLease(patina: object, name: string): ClientSettings {
   const refusal = (message: string, hint: string): PatinaError =>
     new PatinaError("bad-request", message, { status: 400, hint });
-  const reader = readerOf(patina);
-  if (reader === undefined) {
+  const settings = settingsOf(patina);
+  if (settings === undefined) {
     const hint = "Pass what connect or withOptions has returned. In a test, give connect a fetch of your own.";
     throw refusal("a stand-in for the client cannot hold a lease", hint);
   }
-  if (reader.agents.urls.length > 1)
+  if (settings.agents.urls.length > 1)
     throw refusal("a lease belongs to one worker, but this client has several agents", "Connect to that worker alone.");
   if (REGISTRARS.test(name))
     throw refusal(`the lease ${name} belongs to a registrar`, "Choose another name, such as my-scheduler.");
   if (NO_SEGMENT.test(name))
     throw refusal(`"${name}" is not a valid name for a lease`, "Use lowercase letters, digits and hyphens.");
-  return reader;
+  return settings;
 }
 
 /** Takes or renews the lease. */

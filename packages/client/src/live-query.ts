@@ -4,8 +4,9 @@
  * resumes from the last change, or starts over if the agent does not know the subscription.
  */
 import type { Ask } from "./agents.js";
+import type { ClientSettings } from "./calls.js";
 import { PatinaError } from "./patina-error.js";
-import { caughtUpHeaders, objectOf, type Reader } from "./reading.js";
+import { caughtUpHeaders, objectOf } from "./reading.js";
 import { follow, type Stream } from "./streams.js";
 import type { Statement } from "./values.js";
 
@@ -35,10 +36,10 @@ type LiveEvent =
 /** A live query reconnects after these errors. The next request then either continues it, or fails permanently. */
 const TRANSIENT_CODES = ["not-ready", "internal", "subscription-unknown"];
 
-export async function* live<Row>(reader: Reader, statement: Statement): AsyncGenerator<Row[], void, void> {
-  const subscription = new Subscription(reader, statement);
+export async function* live<Row>(settings: ClientSettings, statement: Statement): AsyncGenerator<Row[], void, void> {
+  const subscription = new Subscription(settings, statement);
   const { rows } = subscription;
-  for await (const events of follow(reader, subscription)) {
+  for await (const events of follow(settings, subscription)) {
     // Yield at the last `mark` event, where no transaction is half applied.
     const yieldAt = subscription.sendsMarks ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {
@@ -59,9 +60,9 @@ class Subscription implements Stream<LiveEvent> {
   /** The id that the agent has given to the query. */
   #id: string | undefined;
 
-  constructor(reader: Reader, statement: Statement) {
+  constructor(settings: ClientSettings, statement: Statement) {
     this.#statement = statement;
-    this.#headers = caughtUpHeaders(reader);
+    this.#headers = caughtUpHeaders(settings);
   }
 
   next(): Ask {

@@ -4,11 +4,11 @@
  * agents by itself.
  */
 import { Agents } from "./agents.js";
-import { call } from "./calls.js";
+import { call, type ClientSettings } from "./calls.js";
 import { live } from "./live-query.js";
 import { PatinaError } from "./patina-error.js";
 import type { EndpointList, Placement } from "./placement.js";
-import { getRow, query, type Reader } from "./reading.js";
+import { getRow, query } from "./reading.js";
 import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, type WatchOptions } from "./resolving.js";
 import { LinkedController } from "./signals.js";
 import { endable } from "./streams.js";
@@ -89,7 +89,7 @@ type AnyTables = Record<string, Record<string, unknown>>;
 
 const TIMEOUT_MS = 10_000;
 /** The internals of each client, kept outside the object so that they are not part of its interface. */
-const INTERNALS = new WeakMap<object, { readonly reader: Reader; readonly options: CallOptions }>();
+const INTERNALS = new WeakMap<object, { readonly settings: ClientSettings; readonly options: CallOptions }>();
 
 /**
  * Creates a client. `urls` are either agents of one region, which also give access to its rows, or routers. List the
@@ -136,12 +136,14 @@ export function withOptions<Tables extends Schema>(patina: Client<Tables>, optio
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables> {
   const internals = INTERNALS.get(patina);
-  return internals === undefined ? patina : createClient(internals.reader.agents, { ...internals.options, ...options });
+  return internals === undefined
+    ? patina
+    : createClient(internals.settings.agents, { ...internals.options, ...options });
 }
 
 /** Gives functions such as `transact` access to a client's agents and options. Returns undefined for a test double. */
-export function readerOf(patina: object): Reader | undefined {
-  return INTERNALS.get(patina)?.reader;
+export function settingsOf(patina: object): ClientSettings | undefined {
+  return INTERNALS.get(patina)?.settings;
 }
 
 function createClient<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
@@ -151,41 +153,40 @@ function createClient<Tables extends Schema>(agents: Agents, options: CallOption
     const hint = "Pass milliseconds, or Infinity.";
     throw new PatinaError("bad-request", `timeoutMs cannot be ${timeoutMs}`, { status: 400, hint });
   }
-  // Despite its name, a `Reader` holds the agents and settings for every kind of call, including writes.
-  const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
+  const settings: ClientSettings = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   // Runs a call that is aborted by either the client's signal or its own.
   const withSignal = async <T>(
     callSignal: AbortSignal | undefined,
-    work: (reader: Reader) => Promise<T>,
+    work: (settings: ClientSettings) => Promise<T>,
   ): Promise<T> => {
     const linked = new LinkedController(signal, callSignal);
-    return work({ ...reader, signal: linked.signal }).finally(() => linked.release());
+    return work({ ...settings, signal: linked.signal }).finally(() => linked.release());
   };
   const patina: Client<Tables> = {
     resolve: async (app, wanted = {}) => withSignal(wanted.signal, async (scoped) => resolve(scoped, app, wanted)),
     endpoints: async (app, wanted = {}) => withSignal(wanted.signal, async (scoped) => endpoints(scoped, app, wanted)),
-    watch: (app, wanted = {}) => endable(reader, (scoped) => watch(scoped, app, wanted), wanted.signal),
-    query: async (sql, ...values) => query(reader, statementOf(sql, values)),
-    live: (sql, ...values) => endable(reader, (scoped) => live({ ...scoped, acceptBehind }, statementOf(sql, values))),
+    watch: (app, wanted = {}) => endable(settings, (scoped) => watch(scoped, app, wanted), wanted.signal),
+    query: async (sql, ...values) => query(settings, statementOf(sql, values)),
+    live: (sql, ...values) => endable(settings, (scoped) => live(scoped, statementOf(sql, values))),
     execute: async (sql, ...values) => {
-      await call(reader, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
+      await call(settings, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
     },
-    table: (name) => createTable(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
+    table: (name) => createTable(settings, `/v1/tables/${encodeURIComponent(name)}/rows`),
   };
-  INTERNALS.set(patina, { reader, options });
+  INTERNALS.set(patina, { settings, options });
   return patina;
 }
 
 /** Common to all writes: they must not run twice, and their response body is ignored. */
 const WRITE = { isWrite: true, read: (): void => undefined } as const;
 
-function createTable<Row>(reader: Reader, path: string): Table<Row> {
+function createTable<Row>(settings: ClientSettings, path: string): Table<Row> {
   return {
-    get: async (key) => getRow(reader, path, key),
+    get: async (key) => getRow(settings, path, key),
     put: async (row, { ifMatch } = {}) => {
       const headers = ifMatch === undefined ? {} : { "if-match": ifMatch };
-      await call(reader, { ...WRITE, path, method: "PUT", body: row, headers });
+      await call(settings, { ...WRITE, path, method: "PUT", body: row, headers });
     },
-    delete: async (key) => call(reader, { ...WRITE, path, method: "DELETE", body: key }),
+    delete: async (key) => call(settings, { ...WRITE, path, method: "DELETE", body: key }),
   };
 }

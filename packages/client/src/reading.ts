@@ -2,15 +2,9 @@
  * Implements the client's one-off reads of rows: a SQL query, and a lookup by key. Unless `acceptBehind` is set, each
  * request requires an agent that has caught up with its cluster, because an agent that has just started may lack rows.
  */
-import { type Answer, call } from "./calls.js";
+import { type Answer, call, type ClientSettings } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
-import type { Follower } from "./streams.js";
 import { keyQueryOf, type Statement } from "./values.js";
-
-/** A client's agents and options. */
-export interface Reader extends Follower {
-  readonly acceptBehind: boolean;
-}
 
 interface QueryEvent {
   readonly columns?: string[];
@@ -23,9 +17,9 @@ interface QueryEvent {
   readonly hint?: string;
 }
 
-export async function query<Row>(reader: Reader, statement: Statement): Promise<Row[]> {
-  const headers = caughtUpHeaders(reader);
-  return call(reader, { path: "/v1/queries", method: "POST", body: statement, headers, read: rowsIn<Row> });
+export async function query<Row>(settings: ClientSettings, statement: Statement): Promise<Row[]> {
+  const headers = caughtUpHeaders(settings);
+  return call(settings, { path: "/v1/queries", method: "POST", body: statement, headers, read: rowsIn<Row> });
 }
 
 function rowsIn<Row>(answer: Answer): Row[] {
@@ -48,13 +42,13 @@ export function resultIn({ text }: Answer): { columns: string[]; rows: unknown[]
 }
 
 export async function getRow<Row>(
-  reader: Reader,
+  settings: ClientSettings,
   path: string,
   key: object,
 ): Promise<{ readonly row: Row; readonly tag: string | undefined } | undefined> {
-  return call(reader, {
+  return call(settings, {
     path: `${path}?${keyQueryOf(key)}`,
-    headers: caughtUpHeaders(reader),
+    headers: caughtUpHeaders(settings),
     // A missing row is a normal result. `read` tells it from other causes of a 404 by the error code.
     accept: [404],
     read: ({ status, headers, text }) => {
@@ -66,7 +60,7 @@ export async function getRow<Row>(
   });
 }
 
-export function caughtUpHeaders({ acceptBehind }: Reader): Readonly<Record<string, string>> {
+export function caughtUpHeaders({ acceptBehind }: ClientSettings): Readonly<Record<string, string>> {
   return acceptBehind ? {} : { "patina-caught-up": "required" };
 }
 

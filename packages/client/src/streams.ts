@@ -3,7 +3,7 @@
  * Each pass of the loop in `follow` connects to one agent, and yields its events until the connection ends.
  */
 import { type Agents, type Ask, TRIAL_WITHIN_MS } from "./agents.js";
-import type { Caller } from "./calls.js";
+import type { Caller, ClientSettings } from "./calls.js";
 import {
   errorIn,
   isDenial,
@@ -18,12 +18,6 @@ import { linesOf } from "./lines.js";
 import { PatinaError } from "./patina-error.js";
 import { LinkedController, pause } from "./signals.js";
 import { warnOfRetries } from "./warnings.js";
-
-/** The client's settings for a stream. */
-export interface Follower extends Caller {
-  /** Called before each reconnect. If undefined, one warning is printed per outage. */
-  readonly onRetry: ((error: PatinaError) => void) | undefined;
-}
 
 export interface Stream<T> {
   /** Builds the request for the next connection, which may resume after the last line. */
@@ -50,10 +44,10 @@ const OPEN_MAX_MS = 60_000;
 const SILENT_MAX_MS = 35_000;
 
 /** Yields the stream's values in batches as they arrive, and reconnects whenever the connection ends. */
-export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGenerator<T[], void, void> {
-  const { agents, timeoutMs, signal } = follower;
+export async function* follow<T>(settings: ClientSettings, stream: Stream<T>): AsyncGenerator<T[], void, void> {
+  const { agents, timeoutMs, signal } = settings;
   const isWatch = stream.scout !== undefined;
-  const reconnects = new Reconnects(follower);
+  const reconnects = new Reconnects(settings);
   /** The agent for the next connection, if cases 2 or 3 below have chosen a specific agent. */
   let nextUrlOverride: string | undefined;
   for (;;) {
@@ -65,7 +59,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
     let endReason = new PatinaError("agent-unreachable", `${url} has ended the stream`);
     let isRejection = false; // True if retrying at this agent cannot help, as with an invalid token.
     const attempt = new LinkedController(signal);
-    const attemptCaller = { ...follower, signal: attempt.signal };
+    const attemptCaller = { ...settings, signal: attempt.signal };
     const switchToBetterAgent = (betterUrl: string): void => {
       nextUrlOverride = betterUrl;
       attempt.abort(); // Makes the read below throw, which leads to case 2.
@@ -137,7 +131,7 @@ function isStatementAtFault(error: PatinaError): boolean {
  */
 class Reconnects {
   readonly #agents: Agents;
-  readonly #onRetry: Follower["onRetry"];
+  readonly #onRetry: ClientSettings["onRetry"];
   /** The agents whose latest response was a rejection. */
   readonly #rejections = new Map<string, PatinaError>();
   /** Other streams reorder the shared list of agents, so that list cannot show which agents this stream has tried. */
@@ -146,7 +140,7 @@ class Reconnects {
   /** The number of failures since the stream last received anything. */
   #failures = 0;
 
-  constructor({ agents, onRetry }: Follower) {
+  constructor({ agents, onRetry }: ClientSettings) {
     this.#agents = agents;
     this.#onRetry = onRetry;
   }
@@ -248,15 +242,15 @@ export async function firstEventAt(caller: Caller, url: string, ask: Ask): Promi
  * `start` gets a signal that aborts on `return()`, on the client's signal, and on the call's own `signal`.
  */
 export function endable<T>(
-  clientSettings: Follower,
-  start: (settings: Follower) => AsyncGenerator<T, void, void>,
+  settings: ClientSettings,
+  start: (settings: ClientSettings) => AsyncGenerator<T, void, void>,
   signal?: AbortSignal,
 ): AsyncGenerator<T, void, void> {
   const consumerLeft = new AbortController();
   const generator = (async function* () {
-    const linked = new LinkedController(clientSettings.signal, signal, consumerLeft.signal);
+    const linked = new LinkedController(settings.signal, signal, consumerLeft.signal);
     try {
-      yield* start({ ...clientSettings, signal: linked.signal });
+      yield* start({ ...settings, signal: linked.signal });
     } catch (thrown) {
       if (!consumerLeft.signal.aborted) throw thrown;
     } finally {

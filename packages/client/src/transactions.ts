@@ -3,7 +3,7 @@
  * `sql` template tag, and pass the list to `transact`.
  */
 import { call } from "./calls.js";
-import { type Patina, readerOf, type Schema } from "./patina.js";
+import { type Patina, settingsOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
 import { type Statement, statementOf } from "./values.js";
 
@@ -28,12 +28,12 @@ export async function transact<Tables extends Schema>(
   patina: Patina<Tables>,
   statements: readonly Statement[],
 ): Promise<Transaction> {
-  const reader = readerOf(patina);
-  if (reader === undefined) {
+  const settings = settingsOf(patina);
+  if (settings === undefined) {
     const hint = "Pass what connect or withOptions has returned. In a test, give connect a fetch of your own.";
     throw new PatinaError("bad-request", "a stand-in for the client cannot run a transaction", { status: 400, hint });
   }
-  return call(reader, {
+  return call(settings, {
     path: "/v1/transactions",
     method: "POST",
     body: statements,

@@ -3,13 +3,14 @@
  * no endpoint list for the app, and does not go back to older data after a failover.
  */
 import type { Ask } from "./agents.js";
+import type { ClientSettings } from "./calls.js";
 import { isCurrent, YOUNGER_BY_MS } from "./gaps.js";
 import { AgeLineBuffer, estimatedAgeMs, isAgeLine, type ListAge } from "./list-age.js";
 import { PatinaError } from "./patina-error.js";
 import type { Placement } from "./placement.js";
 import { appUnknown, pathOf, selectionOf, type Wanted, type WatchOptions } from "./resolving.js";
 import { Scout } from "./scout.js";
-import { follow, type Follower, type Stream } from "./streams.js";
+import { follow, type Stream } from "./streams.js";
 import { warnOfRetries } from "./warnings.js";
 import { placementAfter, type WatchEvent } from "./watch-events.js";
 
@@ -22,17 +23,17 @@ export const AGE = Symbol("age");
 export const KEEP_NEWER_MS = 60_000;
 
 export async function* watch(
-  clientSettings: Follower,
+  settings: ClientSettings,
   app: string,
   options: WatchOptions & { readonly [AGE]?: ListAge },
 ): AsyncGenerator<Placement, void, void> {
-  const stream = new Watch(clientSettings, app, options, options[AGE]);
-  for await (const placements of follow(clientSettings, stream)) yield* placements;
+  const stream = new Watch(settings, app, options, options[AGE]);
+  for await (const placements of follow(settings, stream)) yield* placements;
 }
 
 class Watch implements Stream<Placement> {
   readonly scout: Scout;
-  readonly #clientSettings: Follower;
+  readonly #settings: ClientSettings;
   readonly #app: string;
   readonly #query: Wanted;
   readonly #ageTracker: ListAge | undefined;
@@ -49,8 +50,8 @@ class Watch implements Stream<Placement> {
   /** The position from which the next connection resumes. If it is undefined, the agent starts with a snapshot. */
   #resumeToken: string | undefined;
 
-  constructor(clientSettings: Follower, app: string, options: WatchOptions, ageTracker: ListAge | undefined) {
-    this.#clientSettings = clientSettings;
+  constructor(settings: ClientSettings, app: string, options: WatchOptions, ageTracker: ListAge | undefined) {
+    this.#settings = settings;
     this.#app = app;
     this.#query = { everywhere: "true", ...selectionOf(options), ages: ageTracker === undefined ? undefined : "true" };
     this.#ageTracker = ageTracker;
@@ -114,7 +115,7 @@ class Watch implements Stream<Placement> {
    * none has a list, the watch stays connected and waits for one.
    */
   #throwUnlessAllAgentsTried(url: string): void {
-    const { agents, onRetry = warnOfRetries } = this.#clientSettings;
+    const { agents, onRetry = warnOfRetries } = this.#settings;
     if (this.#urlsWithoutList.has(url)) return;
     this.#urlsWithoutList.add(url);
     if (this.#urlsWithoutList.size < agents.urls.length) throw appUnknown(this.#app);

@@ -105,7 +105,7 @@ export {
 export { type Down, type Outage, type OutageObservation, OutageRateLimit, outageWrites } from "./outages.js";
 export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
 export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
-export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
+export { type Roll, ROLL_CALL, RollCall, Rolls } from "./router-rolls.js";
 export { explainIfUnhealthy, healthOfRow, rowOutOfServiceReason, WORKER_COLUMN } from "./row-health.js";
 export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.js";
 export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";

@@ -19,7 +19,7 @@ import {
   stateOf,
 } from "./host-states.js";
 import type { Exclusion } from "./out.js";
-import { type Roll, ROLL_CALL } from "./roll-call.js";
+import { type Roll, ROLL_CALL } from "./router-rolls.js";
 
 /** Workers without a running agent. */
 export type WorkersDown = ReadonlyMap<string, Absence>;

@@ -1,6 +1,8 @@
 /**
  * Compiles better-sqlite3 12 for a Node that cannot load the prebuilt modules of version 13. The result lies in `native/`, where
  * it outlasts installs and where packages/sqlite finds it. The file's name records its level of optimisation, quick or full.
+ *
+ * Leaving out SQLite's unused modules would shorten the compile, but stored schemas may call their functions.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";

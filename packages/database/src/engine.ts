@@ -44,7 +44,7 @@ import type { WriteGuard } from "./sqlite/write-guard.js";
 export interface EngineParts {
   /** The connection that runs users' SQL. It has triggers that capture the changed rows. */
   readonly sql: Database;
-  /** The connection for all other work. It has no triggers. */
+  /** The connection for all other work, without triggers. Further ones would invalidate each other's page caches. */
   readonly plain: Database;
   /** Replicated rows and values for which this member's schema has no table or column. */
   readonly unknownData: UnknownData;

@@ -2,6 +2,8 @@
  * Chooses the agents to which a command sends fleet-wide queries, such as listing all apps. These are normally the
  * routers. A standalone fleet has one region and no routers, so its workers know the whole fleet. Any other worker
  * knows only its own region, and its response must not be presented as complete.
+ *
+ * The choice is never saved in a context. After the fleet has grown, it would make a new region's apps look absent.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";

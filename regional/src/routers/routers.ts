@@ -4,6 +4,8 @@
  * no router responds, the worker asks a peer. The list is saved in `routers.json` for the next start.
  *
  * The class also tracks whether the fleet has no routers at all (`isStandalone` and `isWholeFleet`).
+ *
+ * The list is not a replicated row, because a restore would roll it back.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";

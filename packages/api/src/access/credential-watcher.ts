@@ -2,6 +2,8 @@
  * Closes running API requests whose credential has expired or been revoked. A stream, such as a watch, can run for
  * days, so one check at its start is not enough. The access guard therefore passes each admitted request's response or
  * connection (its _handle_) to `watch`, and a timer rechecks the credential until the handle closes.
+ *
+ * Listening for revocations would not be enough, because an expiry causes no event.
  */
 import type { Caller } from "../rights.js";
 import type { RequestHandle } from "./lease.js";

@@ -1,7 +1,10 @@
 /**
  * Keeps a restore from bringing in writes that the members would reject over gossip. A revoked host, for example, can
  * still upload checkpoints. A checkpoint is refused if its host had been revoked, if its host's CA had been replaced,
- * or if it has timestamps in the future. See ops/decisions/0060-guard-the-store-like-gossip.md.
+ * or if it has timestamps in the future.
+ *
+ * A checkpoint is refused as a whole, because the rows that its bad versions overwrote are gone. A revoked host's
+ * earlier checkpoints stay valid, because operators revoke lost hosts before they restore from them.
  */
 import { AppError, type Hlc, hlcToMs, must, originNode } from "@patina/base";
 import {

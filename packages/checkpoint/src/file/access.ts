@@ -4,7 +4,8 @@
  * folder is shared with a group, or if root is writing into another user's folder. Users other than the owner and the
  * folder's group then get no permission. In any other case, the process's own user and umask apply.
  *
- * The reasons are in ops/decisions/0093-share-a-directory-through-one-group.md.
+ * Simply copying the folder's mode would make checkpoints public in a folder with mode 0777. A wider umask would open
+ * the agent's database too, and default ACLs differ between local file systems and the versions of NFS.
  */
 
 /** The fields of a `stat` result that determine who has access. */

@@ -2,6 +2,8 @@
  * Reloads an S3 client's credentials, so that an operator can replace an access key without restarting the agent. The
  * AWS SDK refreshes only credentials that have an expiry time, and would keep those from a file for the life of the
  * process.
+ *
+ * Reloading only after a refusal would not be enough, because operators delete an old key once nothing uses it.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
 import { messageOf } from "@patina/base";

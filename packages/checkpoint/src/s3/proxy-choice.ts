@@ -2,6 +2,8 @@
  * Decides from the environment variables `HTTPS_PROXY` and `NO_PROXY` whether a request to an S3 store goes through a
  * proxy. There is no standard for these variables, so this file follows the rules that curl and Go have in common. It
  * also explains to the operator why a proxy setting is being ignored.
+ *
+ * The library `proxy-from-env` would match neither networks nor a bare domain's subdomains in `NO_PROXY`.
  */
 import type { HostSettings } from "@patina/system";
 import { matchesNoProxy } from "./no-proxy.js";

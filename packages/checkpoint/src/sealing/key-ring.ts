@@ -7,6 +7,9 @@
  * The `keys` encrypt the store's own key. The first is current, and older ones stay until every reader has the newer
  * file. `names` is a secret that hides the content hashes in the names of encrypted objects. It never changes, because
  * objects are found by those names.
+ *
+ * The `mode` is in this file, so that a bucket's owner cannot downgrade it. The store's key is not derived from the
+ * file, because a retired file would then open the store for ever.
  */
 import { AppError, messageOf } from "@patina/base";
 import { decodeText, parseJsonText } from "@patina/system";

@@ -8,6 +8,8 @@
  * 1. It waits for the previous rehearsal, and then all other writes are paused.
  * 2. The child process runs the statements, records the changed rows, and rolls back.
  * 3. The main thread commits those rows, and other writes resume.
+ *
+ * The main thread does not run the SQL again, because `random()` or the time could make a second run costly.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";

@@ -6,6 +6,9 @@
  *
  * Only a new database depends on the agent's schema files. An existing database, which may come from a restore, opens
  * with its own schema if the files do not fit, because no command could repair an agent that fails to start.
+ *
+ * It then takes no part of the files. Taking only their additions would apply half of a mistyped rename, and hiding
+ * what they lack would let a host with last week's files hide live data.
  */
 import { AppError, messageOf } from "@patina/base";
 import type { Database } from "@patina/sqlite";

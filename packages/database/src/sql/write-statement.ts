@@ -102,6 +102,7 @@ function resolveTarget<Target extends WriteTarget>(
   return { nameAt, target };
 }
 
+/** `RETURNING *` would reveal the extra columns of the table behind the view. */
 function refuseReturning(tokens: readonly Token[], verbAt: number): void {
   const returning = tokens.slice(verbAt).find((token) => token.depth === 0 && isWord(token, "RETURNING"));
   if (returning === undefined) return;

@@ -10,10 +10,14 @@ import type { DatabaseLimits } from "./limits.js";
 
 /**
  * The page size of a new file. An existing file keeps its page size, and every release can read any size. Even the
- * smallest change writes four whole pages, so small pages reduce the load on a worker's disk.
+ * smallest change writes four whole pages, so small pages reduce the load on a worker's disk. Pages of 1 KiB
+ * would fit only two typical rows.
  */
 const PAGE_BYTES = 2048;
-/** SQLite's page cache per connection, which is large enough for a region with a hundred thousand rows. */
+/**
+ * SQLite's page cache per connection, which is large enough for a region with a hundred thousand rows. Larger regions
+ * rely on the kernel's file cache, because the host's apps need the memory.
+ */
 const CACHE_KIB = 64 << 10;
 
 /** Throws `store-failed` if the file cannot be opened or is not SQLite's. */

@@ -6,6 +6,8 @@
  *
  * The rows are stored in the members table, because every release replicates that table. Its column `node` holds the
  * row's id, such as `event/<key>`, and its column `db` holds the details as JSON.
+ *
+ * The digest leaves that table out, so a restore can record its own event and still match its checkpoint.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
 import { eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";

@@ -3,6 +3,9 @@
  * workers that issue certificates) for the current ones, and backs off after failures. It only writes the files, which
  * the agent then reloads as it would after any other change. If renewal is overdue, it reports the finding
  * `failing-renewal`.
+ *
+ * The host keeps its private key. A new key would not stop a thief of the old one from renewing, and would have to be
+ * replaced in one step with the certificate.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must, Rng } from "@patina/base";

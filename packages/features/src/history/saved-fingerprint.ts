@@ -2,6 +2,8 @@
  * Saves and reads a fingerprint of the agent's machine rows. The fingerprint is stored in the history journal, a SQLite
  * file that records changes to those rows. If the rows still match the fingerprint after a restart, the journal has
  * missed no change, and the agent need not scan the rows.
+ *
+ * A position in the change log would not do, because merges and repairs change rows without an entry there.
  */
 import type { PreparedStatement } from "@patina/sqlite";
 

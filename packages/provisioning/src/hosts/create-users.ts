@@ -1,6 +1,8 @@
 /**
  * Creates the Unix users that Patina's systemd units run as, for `patina join`. Agents normally run as `patina`. If a
  * router shares its host with a worker, it runs as `patina-router`, so that neither agent can read the other's keys.
+ *
+ * Hiding paths in the units would not be enough, because one user's processes reach each other's files through /proc.
  */
 import { execFileSync } from "node:child_process";
 import { statSync } from "node:fs";

@@ -2,6 +2,9 @@
  * Most health checks probe a service on their own host (the worker), by the name that the worker advertises. That name
  * may be unusable from the host itself, because DNS is down, or because it points to a public address outside a NAT.
  * This file supplies IP addresses that were looked up in the background, so that such checks keep passing.
+ *
+ * Probing loopback instead would fail a service that listens only at the real address, and pass one that no other host
+ * can reach. Rows keep the name, because clients need it for TLS.
  */
 import type { WorkerLocation } from "../worker-address.js";
 import type { AddressLookup } from "./connection.js";

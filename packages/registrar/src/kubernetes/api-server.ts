@@ -1,6 +1,8 @@
 /**
  * A minimal client for the Kubernetes API server, used by `patina register --kubernetes`. It lists and watches the
  * EndpointSlices and Services that have the label `patina/app`, so its service account needs no other permission.
+ *
+ * The official client library would add dozens of packages for these few requests.
  */
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";

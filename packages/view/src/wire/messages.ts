@@ -10,7 +10,7 @@
  *   < {"answered":7,"lag_ms":0,…}              the sender's status: no change is waiting to be sent
  *
  * Rows are sent either whole, or as "short records" with only the columns that endpoints need.
- * `ops/guide/inside/answers.md#the-link` describes the exchange, and design decision 61 gives the reasons.
+ * `ops/guide/inside/answers.md#the-link` describes the exchange.
  */
 import type { DownWorkers, Moves, OutOfService } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";

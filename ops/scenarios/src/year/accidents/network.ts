@@ -129,7 +129,7 @@ export function routerBehind({ fleet }: Scene, rng: Rng): Happening {
   return { to: `${packets.protocol ?? "all"} packets between the routers`, allowance, begin: cut.begin, settle, end };
 }
 
-/** The region may have dropped this worker's rows, which are missing until it has written them again (decision 58). */
+/** The region may have dropped this worker's rows, which are missing until it has written them again. */
 function whileMerging(host: Host): Allowance {
   const isRecent = fromNowOn();
   return {

@@ -1,6 +1,8 @@
 /**
  * The Preact hooks with which the dashboard's views poll the agent's API. After an error, a view keeps its last data,
  * and can show how old that data is.
+ *
+ * A stream would save little, because ages change every second, and browsers allow only six connections to a host.
  */
 import { useEffect, useState } from "preact/hooks";
 

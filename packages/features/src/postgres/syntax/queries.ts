@@ -7,6 +7,8 @@
  *
  * On the token cursor, `peekWord(n)` looks n tokens past the next one, and `takeIf` consumes a sequence of tokens if it
  * comes next. `takeOne` consumes one of several alternatives, and `list` reads items separated by commas.
+ *
+ * A library with PostgreSQL's grammar, such as libpg-query, would reject the SQLite syntax in which views are written.
  */
 import { AppError } from "@patina/base";
 import { unsupported } from "../refusals.js";

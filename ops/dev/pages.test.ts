@@ -47,9 +47,7 @@ function exists(target: string): boolean {
 /** The pages that messages, alerts, examples and comments name. */
 function namedInSource(): string[] {
   const sources = FILES.filter((file) => !/\.(md|png)$/.test(file) && file !== "ops/dev/pages.test.ts");
-  return sources.flatMap(
-    (file) => read(file).match(/\bops\/(guide|runbooks|decisions)\/[\w/-]+\.md(#[a-z\d-]+)?/g) ?? [],
-  );
+  return sources.flatMap((file) => read(file).match(/\bops\/(guide|runbooks)\/[\w/-]+\.md(#[a-z\d-]+)?/g) ?? []);
 }
 
 /** The references of a page that do not exist, one sentence each. */

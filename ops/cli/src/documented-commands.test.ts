@@ -7,7 +7,7 @@ import { parsed, wordsIn } from "./testing/idle-program.js";
 import { commandsInSource, commandsInText } from "./testing/printed-commands.js";
 
 const ROOT = new URL("../../../", import.meta.url);
-const PARTS = ["", "use/", "operate/", "integrate/", "contributing/"].map((part) => `ops/guide/${part}`);
+const PARTS = ["", "use/", "operate/", "integrate/"].map((part) => `ops/guide/${part}`);
 const FOLDERS = ["./", ...PARTS, "ops/runbooks/"];
 
 /** Returns the arguments after `patina` in a line, without quotes, a trailing comment, a pipe or a redirection. */

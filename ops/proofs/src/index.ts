@@ -1,4 +1,4 @@
-/** The tiers of tests, and the parts of the proof runner that `ops/dev` uses too: ops/guide/contributing/testing.md. */
+/** The tiers of tests, and the parts of the proof runner that `ops/dev` uses too: .github/CONTRIBUTING.md. */
 export { copyCheckout } from "./copy-checkout.js";
 export { killDescendants } from "./descendants.js";
 export { loadPlantedBugs, withBug } from "./planted-bug.js";

@@ -1,4 +1,4 @@
-/** Real agents for tests, scenarios and benchmarks: ops/guide/contributing/test-kit.md. */
+/** Real agents for tests, scenarios and benchmarks: ops/testkit/README.md. */
 export { DevFleet } from "./fleet/dev-fleet.js";
 export { DEFAULT_APP, Fleet } from "./fleet/fleet.js";
 export { THREE_HOSTS, TWO_REGIONS } from "./fleet/first-steps.js";

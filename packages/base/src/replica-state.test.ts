@@ -1,14 +1,6 @@
 /** What a replica may do, for every combination of its signals. */
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import {
-  CONDITIONS,
-  CURRENT_REPLICA,
-  FORBIDDEN_WHILE,
-  type ReplicaState,
-  replicaStateOf,
-  signalsOf,
-} from "./replica-state.js";
+import { CURRENT_REPLICA, FORBIDDEN_WHILE, type ReplicaState, replicaStateOf, signalsOf } from "./replica-state.js";
 
 const FACTS = [
   "synced",
@@ -120,14 +112,15 @@ test("the questions of a lookup never go through the members, even during a faul
     expect(() => replica.may(action)).not.toThrow();
 });
 
-test("the guide prints every condition, and the table of what each forbids", () => {
-  const page = readFileSync(new URL("../../../ops/guide/inside/answers.md", import.meta.url), "utf8");
-  const rowsUnder = (heading: string): string[][] => {
-    const table = page.split("\n\n").find((block) => block.startsWith(`| ${heading} `)) ?? "";
-    const rows = table.replaceAll("`", "").split("\n").slice(2);
-    return rows.map((row) => row.split(/\s*\|\s*/).slice(1));
-  };
-  expect(rowsUnder("Replica's condition").map(([name]) => name)).toEqual(Object.keys(CONDITIONS));
-  const printed = rowsUnder("Action").map(([action, conditions]) => [action, conditions?.split(", ")]);
-  expect(printed).toEqual(Object.entries(FORBIDDEN_WHILE));
+test.each([
+  [
+    "isAwaitingTurn",
+    "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases",
+  ],
+  ["isSettling", "list-apps report-empty publish coordinate sign back-up"],
+  ["isAwaitingPeers", "accept-rows expire-leases"],
+  ["isUnrepaired", "replace-old-lists"],
+])("during a restore, %s forbids exactly: %s", (signal, forbidden) => {
+  const replica = replicaStateOf({ ...CURRENT_REPLICA, [signal]: () => true });
+  expect(ACTIONS.filter((action) => !replica.may(action))).toEqual(forbidden.split(" "));
 });

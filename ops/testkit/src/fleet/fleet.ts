@@ -1,4 +1,4 @@
-/** A fleet as its users set it up, on this computer: ops/guide/contributing/test-kit.md. */
+/** A fleet as its users set it up, on this computer: ops/testkit/README.md. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

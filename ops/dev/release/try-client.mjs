@@ -1,4 +1,4 @@
-/** Installs the client's package outside the checkout, checks its types, and runs the test that the client's page prints. */
+/** Installs the client's package outside the checkout, checks its types, and runs the example test as the client's page says. */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
@@ -13,13 +13,13 @@ export const host: string | undefined = app.pick()?.host;
 export const wrong: number | undefined = app.pick()?.host;
 `;
 
-const printed = (heading, language) => manualBlocks(`use/client#${heading}`, language).join("");
+const printed = (heading) => manualBlocks(`use/client#${heading}`, "sh").join("");
 
 /** `client` is the package, and `archive` supplies the agent. */
 export function tryClient(client, archive, dir) {
   const cwd = emptyProject(join(dir, "project"));
   cpSync(client, join(cwd, basename(client)));
-  run("sh", ["-c", printed("Installing", "sh")], { cwd, env: { npm_config_offline: "true" } });
+  run("sh", ["-c", printed("Installing")], { cwd, env: { npm_config_offline: "true" } });
   assert.deepEqual(readdirSync(join(cwd, "node_modules")), [".package-lock.json", "@patina"]);
 
   writeFileSync(join(cwd, "typed.mts"), TYPED);
@@ -29,9 +29,7 @@ export function tryClient(client, archive, dir) {
 
   run("tar", ["-xzf", archive, "-C", dir]);
   const env = { PATH: join(dir, basename(archive, ".tar.gz"), "bin") + delimiter + process.env["PATH"] };
-  const heading = "An agent for your tests";
-  writeFileSync(join(cwd, "schema.sql"), printed(heading, "sql"));
-  writeFileSync(join(cwd, "tasks.test.mjs"), printed(heading, "js"));
-  assert.match(run("sh", ["-c", printed(heading, "sh")], { cwd, env }), / pass 1\b/);
+  cpSync(join(root, "packages/client/examples/with-agent.mjs"), join(cwd, "with-agent.mjs"));
+  assert.match(run("sh", ["-c", printed("An agent for your tests")], { cwd, env }), / pass 1\b/);
   say(`ok   ${client}: ${Math.ceil(statSync(client).size / 1024)} KiB; its types hold, and the manual's test passes`);
 }

@@ -7,7 +7,7 @@ const SECTIONS: Readonly<Record<keyof typeof BOUNDARY, readonly [title: string, 
     "Fields of a service registration",
     "If a service registration has an unknown field, or a field marked _reported_, the registrar accepts the " +
       "service and ignores the field. The registrar names the ignored field in its log and in `patina status`. For " +
-      "limits and defaults, see [Registering services](../use/register.md#fields-of-services-and-checks).",
+      "limits and defaults, see [Registering services](services.md#fields-of-services-and-checks).",
   ],
   checkDefinition: [
     "Fields of a check registration",
@@ -45,7 +45,7 @@ const SECTIONS: Readonly<Record<keyof typeof BOUNDARY, readonly [title: string, 
   dnsName: [
     "DNS names",
     "A query for a name marked _unanswered_ gets NXDOMAIN, or SERVFAIL if you " +
-      "[set `dns.other_consul_names`](../operate/resolvers.md#consul-as-a-second-name-server). That setting does " +
+      "[set `dns.other_consul_names`](../use/lookups.md#consul-as-a-second-name-server). That setting does " +
       "not affect `consul.service.consul` or the names of prepared queries. Patina treats those as app names, and " +
       "returns NXDOMAIN unless the app exists.",
   ],

@@ -35,7 +35,7 @@ export function unmapped(ip: string): string {
 }
 
 const LOW_PORT_HINT =
-  "A port below 1024 needs CAP_NET_BIND_SERVICE, which Patina's units grant: see ops/guide/operate/resolvers.md#port-53.";
+  "A port below 1024 needs CAP_NET_BIND_SERVICE, which Patina's units grant: see ops/guide/use/lookups.md#port-53.";
 
 /** Explains why a listener cannot use its address. */
 export function listenError(thrown: NodeJS.ErrnoException, what: string, address: string): AppError {

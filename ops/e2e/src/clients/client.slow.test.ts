@@ -205,6 +205,7 @@ test("the guide's examples run as printed", async () => {
   const given = `const { token, ca } = process.env, id = "from-the-guide", old = "m-0";
     const show = (rows) => rows.some((row) => row.id === id), send = async (machine) => console.log(machine.host);`;
   const example = manualBlocks("use/client", "ts")
+    .filter((block) => !block.includes("holdLease")) // The scheduler is a separate program.
     .join("")
     .replaceAll('"@patina/client"', JSON.stringify(pathToFileURL(join(CHECKOUT, "packages/client/bundle/index.js"))))
     .replaceAll(/https:\/\/worker-(\d)\.iad\.internal:8080/g, (_, n: string) => fleet.host(`iad-${n}`).api);

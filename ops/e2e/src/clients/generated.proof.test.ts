@@ -73,7 +73,7 @@ test(
     const into = ["--meta", "none", "--output-path", join(fleet.dir, "patina_client")];
     await outputOf(runCommand("openapi-python-client", ["generate", "--url", `${url}/v1/openapi.json`, ...into]));
     const [, example] =
-      /```python\n([^]*?)```/.exec(readFileSync(join(CHECKOUT, "ops/guide/use/api.md"), "utf8")) ?? [];
+      /```python\n([^]*?)```/.exec(readFileSync(join(CHECKOUT, "ops/guide/use/client.md"), "utf8")) ?? [];
     writeFileSync(join(fleet.dir, "program.py"), `${PROGRAM}\nurl, token = sys.argv[1:]\n${example}`);
     // The generator's own Python has the packages that its clients need.
     const python = 'exec "$(dirname "$(readlink -f "$(command -v openapi-python-client)")")/python3" "$@"';

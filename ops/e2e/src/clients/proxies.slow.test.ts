@@ -8,7 +8,6 @@ import { needs, skipBecause } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import {
   type Fleet,
-  guideBlock,
   NO_CREDENTIALS,
   PATINA,
   programsOf,
@@ -23,6 +22,7 @@ import {
 } from "@patina/testkit";
 import Consul from "consul";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { EXAMPLES } from "../testing/examples.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
@@ -147,9 +147,8 @@ test("patina apps watch follows it", async () =>
 
 test("Drizzle writes and reads rows, and the schema becomes a type", async () => {
   const { stdout, stderr } = await runCommand(process.execPath, [
-    "--input-type=module",
-    "-e",
-    guideBlock(fleet, "use/client#Drizzle"),
+    join(EXAMPLES, "drizzle.mjs"),
+    fleet.host("iad-1").api.replace("https:", "http:"),
   ]);
   expect(stdout + stderr).toBe("[ { id: 'd-1', app: 'typed', state: 'started' } ]\n");
   const types = await fleet.patina("schema", "types", "--region", "iad");

@@ -1,13 +1,12 @@
-/** Follows the page about PostgreSQL's clients, at an agent with a certificate and enforced access. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+/** Follows the section about PostgreSQL's clients, at an agent with a certificate and enforced access. */
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
-import { CHECKOUT, Fleet, type Host, Runbook, type Settings, Terminal } from "@patina/testkit";
+import { Fleet, type Host, manualText, Runbook, type Settings, Terminal } from "@patina/testkit";
 import { parse } from "smol-toml";
 import { expect, onTestFinished, test } from "vitest";
 
-const TEXT = readFileSync(join(CHECKOUT, "ops/guide/integrate/postgres.md"), "utf8");
+const SECTION = "use/tables#PostgreSQL clients";
+const TEXT = manualText(SECTION);
 
 function settings({ postgres }: Host): Settings {
   const printed = must(/```toml\n([^]*?)```/.exec(TEXT)?.[1], "a configuration");
@@ -26,7 +25,7 @@ test(
     const tls = must(/`(PGSSLMODE=[^`]+)`/.exec(TEXT)?.[1], "settings for TLS");
 
     for (const psql of ["psql", `${tls} psql`]) {
-      const page = new Runbook("../guide/integrate/postgres", fleet.patina);
+      const page = new Runbook(`../guide/${SECTION}`, fleet.patina);
       const terminal = new Terminal(page, fleet.authority("iad"), places);
       await terminal.next("export");
       expect(await terminal.next("psql", { psql })).toMatch(/public \| machines +\| table[^]*hello \| +2\n/);

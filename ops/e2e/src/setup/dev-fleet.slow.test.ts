@@ -1,5 +1,5 @@
 /** The fleet of `npm start`, whose data directories and supervisor are at hand: a restore stops, replaces and starts its agents. */
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api";
@@ -8,7 +8,18 @@ import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { digestsOf, doAllDigestsMatch, readFleet, waitUntilConsistent } from "@patina/operator";
 import { freePorts } from "@patina/security/testing";
-import { CHECKOUT, DevFleet, Runbook, type Started, succeeds, Terminal, until } from "@patina/testkit";
+import {
+  CHECKOUT,
+  DevFleet,
+  manualBlocks,
+  outputOf,
+  Runbook,
+  type Started,
+  startProgram,
+  succeeds,
+  Terminal,
+  until,
+} from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { callOf } from "../testing/callers.js";
 
@@ -131,16 +142,14 @@ describe("the guide's examples run as printed", () => {
   });
 
   test("live queries", needs("curl"), async () => {
-    const { page, terminal } = open("use/live-queries");
+    const { page, terminal } = open("use/tables#Live queries");
     await client("iad", 0).transact([insert("m-live", "web")]);
     const stream = terminal.follow("curl");
     onTestFinished(async () => stream.stop());
     await prints(stream, "eoq");
     await client("iad", 0).transact(["UPDATE machines SET state = 'stopped' WHERE id = 'm-live'"]);
     for (const text of ['"update"', '"insert"']) await prints(stream, text);
-    const printed = /^```\n({[^`]*)```/m.exec(
-      readFileSync(join(CHECKOUT, "ops/guide/use/live-queries.md"), "utf8"),
-    )?.[1];
+    const printed = /^```\n({[^`]*)```/m.exec(readFileSync(join(CHECKOUT, "ops/guide/use/tables.md"), "utf8"))?.[1];
     // The changes of one transaction have no fixed order.
     const shapeOf = (lines = "") =>
       lines
@@ -151,24 +160,38 @@ describe("the guide's examples run as printed", () => {
     expect([shapeOf(stream.output()), page.left]).toEqual([shapeOf(printed), []]);
   });
 
-  test("data in a region", needs("curl", "sqlite3", "cat"), async () => {
-    const { page, terminal } = open("use/data");
-    await readAndWrite(terminal);
-    await changeSchema(terminal);
-    await writeObjects(terminal);
-    await changeOwners(terminal);
+  test("reading, writing and checking rows", needs("curl", "sqlite3"), async () => {
+    const rows = open("use/tables#Reading and writing", { " machines.": ` ${dir}/machines.` });
+    await readAndWrite(rows.terminal);
+    await writeObjects(rows.terminal);
+    const owners = open("use/tables#Rows with an owner");
+    await changeOwners(owners.terminal);
     expect(await waitUntilConsistent(file(), client("global", 0), SETTLES_WITHIN_MS)).toBeUndefined();
+    const { page, terminal } = open("use/tables#Checking and repairing replicas");
     for (const flag of ["--all", "--scrub", "--repair"]) await terminal.next(`patina verify ${flag}`);
     await terminal.next("patina quarantine list");
-    expect(page.left).toEqual([]);
+    expect([...rows.page.left, ...owners.page.left, ...page.left]).toEqual([]);
   });
 
-  test("your own schema", needs("cat"), async () => {
-    const { page, terminal } = open("use/schema");
-    for (const command of ["cat", "echo", "echo"]) await terminal.next(command);
-    for (const command of ["schema apply", "exec", "verify"]) await terminal.next(`patina ${command}`);
-    expect(await terminal.next("patina apps resolve")).toMatch(/syd +t-1 +started/);
+  test("adding and removing your own table", async () => {
+    const [section, path] = ["use/tables#Changing the schema", join(dir, "schema.sql")];
+    const { page, terminal } = open(section, { "schema.sql": path });
     await terminal.next("patina schema show");
+    const exported = readFileSync(path, "utf8");
+    writeFileSync(path, exported.replace(/CREATE VIEW[^;]*;/, "") + manualBlocks(section, "sql").join(""));
+    expect(await terminal.next("patina schema apply schema.sql --region syd --dry-run")).toContain("tasks");
+    await terminal.next("patina schema apply");
+    expect(await outputOf(fleet.patina("schema", "show", "--region", "syd"))).toContain("tasks");
+    await client("syd", 0).transact(["INSERT INTO tasks VALUES ('t-1', 'billing', 'started', '10.3.0.7:80')"]);
+    await outputOf(fleet.patina("verify", "--all"));
+    expect(await outputOf(fleet.patina("apps", "resolve", "billing"))).toMatch(/syd +t-1 +started/);
+
+    writeFileSync(path, exported);
+    await terminal.next("patina schema apply");
+    await equal("syd");
+    expect(await succeeds(client("syd", 0).query("SELECT id FROM tasks"))).toBe(false);
+    expect(await terminal.next("patina schema drop")).toContain("dropped tasks");
+    await equal("syd");
     expect(page.left).toEqual([]);
   });
 
@@ -178,28 +201,16 @@ describe("the guide's examples run as printed", () => {
     expect(await terminal.next("patina query")).toMatch(/m-1 +hello/);
     const { rows } = await client("iad", 0).query("SELECT count(*) FROM machines");
     expect(await terminal.next("curl")).toContain(`{"row":[1,${JSON.stringify(rows[0])}]}`);
-    const stream = terminal.follow("curl -sN");
+    const stream = startProgram("curl", [
+      "-sN",
+      `${fleet.api("iad", 2)}/v1/subscriptions`,
+      "-d",
+      '"SELECT id, state FROM machines"',
+    ]);
     onTestFinished(async () => stream.stop());
     await prints(stream, '["m-1","started"]');
     await stream.stop();
     expect(await terminal.next("sqlite3")).toContain("m-1|hello|");
-  }
-
-  async function changeSchema(terminal: Terminal): Promise<void> {
-    const hasNotes = async () => {
-      await equal("iad");
-      return succeeds(client("iad", 0).query("SELECT body FROM notes"));
-    };
-    expect(await terminal.next("patina schema show")).toContain("machines");
-    await terminal.next("cat");
-    await terminal.next("(cat");
-    expect(await terminal.next("patina schema apply wider.sql --region iad --dry-run")).toContain("notes");
-    await terminal.next("patina schema apply wider.sql");
-    expect(await hasNotes()).toBe(true);
-    await terminal.next("patina schema apply was.sql");
-    expect(await hasNotes()).toBe(false);
-    await terminal.next("patina schema drop");
-    await equal("iad");
   }
 
   /** `curl -s` also succeeds when the agent refuses, so its answers are checked. */
@@ -207,12 +218,15 @@ describe("the guide's examples run as printed", () => {
     await terminal.next("ROWS=");
     const tag = must(/^etag: "(.+)"/im.exec(await terminal.next("curl -si"))?.[1], "an ETag");
     await terminal.next("curl -s -X PUT", { "<etag>": tag });
-    await terminal.next("echo");
+    const [body, csv] = ['{"id": "m-2", "app": "hello", "state": "started"}\n', join(dir, "machines.csv")];
+    writeFileSync(join(dir, "machines.ndjson"), body);
+    writeFileSync(csv, "id,app,state\nm-3,hello,started\n");
     expect(JSON.parse(await terminal.next("curl -s -T"))).toMatchObject({ committed_lines: 1 });
-    await terminal.next("printf");
     await terminal.next("patina import");
-    expect(JSON.parse(await terminal.next("curl -s -T"))).toMatchObject({ committed_lines: 1, rows_rejected: 0 });
-    await terminal.next("patina import");
+    const url = `${fleet.api("iad", 0)}/v1/tables/machines/rows?on_error=continue`;
+    const response = await fetch(url, { method: "PUT", headers: { "content-type": "application/x-ndjson" }, body });
+    expect(await response.json()).toMatchObject({ committed_lines: 1, rows_rejected: 0 });
+    await outputOf(fleet.patina("import", "machines", csv, "--region", "iad", "--rejects", join(dir, "rejects.csv")));
     await equal("iad");
     const { rows } = await client("iad", 0).query("SELECT id, address FROM machines WHERE app = 'hello' ORDER BY id");
     expect(rows.map(String)).toEqual(["m-1,10.0.0.8:8080", "m-2,", "m-3,"]);
@@ -224,11 +238,11 @@ describe("the guide's examples run as printed", () => {
     await equal("iad");
     expect(await terminal.next("patina handoff TABLE KEY --claim", row)).toMatch(/m-2 +iad-3/);
     await until("a router knows the app", async () => (await resolve("hello")).result === "found", SETTLES_WITHIN_MS);
-    await terminal.next("patina move");
+    await outputOf(fleet.patina("move", "m-1", "--to", "iad-2"));
     await equal("iad");
     expect((await client("iad", 0).query("SELECT worker FROM machines WHERE id = 'm-1'")).rows).toEqual([["iad-2"]]);
     await terminal.next("patina handoff --list");
-    await terminal.next("patina schema apply regional");
+    await outputOf(fleet.patina("schema", "apply", join(CHECKOUT, "regional/schema"), "--region", "iad"));
   }
 });
 

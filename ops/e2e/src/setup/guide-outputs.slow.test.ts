@@ -12,6 +12,7 @@ import { needs } from "@patina/base/testing";
 import { DevFleet, manualBlocks, outputOf, PATINA, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, describe, onTestFinished, test, vi } from "vitest";
 import { GuideReader, UNTIL_SETTLED } from "../testing/guide-reader.js";
+import { expectMentionedLookups } from "../testing/mentioned-lookups.js";
 
 const HOLD_DOWN_MS = 300;
 const PRINTED_STORE = "s3://my-bucket/patina?region=eu-central-1";
@@ -27,6 +28,14 @@ const untilSucceeds = async (...args: string[]) =>
 async function addMachine(region: string, id: string, app: string, address: string): Promise<void> {
   const sql = "INSERT INTO machines (id, app, worker, state, address) VALUES (?, ?, ?, 'started', ?)";
   await firstWorker(region).transact([[sql, [id, app, `${region}-1`, address]]]);
+}
+
+/** Returns the port of a server that passes every check until the test ends. */
+async function startService(): Promise<number> {
+  const server = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  return (server.address() as AddressInfo).port;
 }
 
 function testPage(name: string, follow: (page: GuideReader) => Promise<void>): void {
@@ -53,30 +62,24 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     rmSync(dir, { recursive: true });
   });
 
-  testPage("use/placement", async (page) => {
+  testPage("use/lookups", async (page) => {
     await page.read("curl");
-    for (const command of ["list", "resolve", "explain"]) await page.read(`patina apps ${command}`);
-    await page.read("curl");
+    await page.read("patina apps resolve");
     await page.watch("curl -sN");
-    await page.read("patina query");
-    for (const command of ["curl", "curl", "dig", "dig"]) await page.read(command);
+    await page.read("dig");
   });
 
-  testPage("use/steering", async (page) => {
+  testPage("use/deploy#How traffic is split between regions", async (page) => {
     await page.read("patina apps explain");
-    await page.read("curl");
   });
+
+  test("no page, for the lookups that the guide only mentions", async () => expectMentionedLookups(fleet));
 
   testPage("use/history", async (page) => {
     await page.read("patina apps history");
     await page.read("patina apps resolve", { "14:32": "0s" });
     await page.read("curl");
     await page.read("curl", { "at=10m": "at=0s" });
-  });
-
-  testPage("use/api", async (page) => {
-    await page.read("curl");
-    await page.read("curl");
   });
 
   testPage("integrate/consul", async (page) => {
@@ -112,7 +115,7 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     await page.read("patina switch");
   });
 
-  testPage("use/leases", async (page) => {
+  testPage("use/client#Leases for your own scheduler", async (page) => {
     await page.run("curl");
     await addMachine("iad", "iad-1/my-scheduler/web-1", "web", "10.0.0.7:8080");
     await page.run("patina exec");
@@ -142,17 +145,14 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     await page.read("patina apps explain", { blog: "blog || test $? = 3" });
   });
 
-  testPage("use/moves", async (page) => {
+  testPage("use/client#Moving a machine", async (page) => {
     await page.run("patina move m-1");
     await untilSucceeds("verify", "--all");
     await page.run("patina move --settle");
   });
 
   testPage("use/register", async (page) => {
-    const billing = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
-    onTestFinished(() => void billing.close());
-    await once(billing, "listening");
-    const { port } = billing.address() as AddressInfo;
+    const port = await startService();
     const services = mkdtempSync(join(dir, "services-"));
     const definition = must(manualBlocks("use/register", "toml")[0], "a service definition");
     writeFileSync(join(services, "billing.toml"), definition.replace("9000", String(port)));
@@ -160,6 +160,13 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     const registrar = startProgram(process.execPath, [PATINA, "register", ...flags]);
     onTestFinished(async () => registrar.stop());
     await page.read("patina apps resolve");
+
+    const canary = must(manualBlocks("use/deploy", "toml")[0], "a canary's definition");
+    writeFileSync(join(services, "canary.toml"), canary.replace("9001", String(await startService())));
+    await new GuideReader("use/deploy#Running a canary", fleet, dir).read("patina apps explain");
+    const undoing = new GuideReader("use/deploy#Undoing a deploy", fleet, dir);
+    for (const command of ["apps history", "apps resolve", "region undo"])
+      await undoing.read(`patina ${command}`, { "10 minutes ago": "0s" });
   });
 
   testPage("operate/checkpoints", async (page) => {

@@ -1,4 +1,4 @@
-/** Follows the page on resolvers as printed, with the real systemd-resolved, dnsmasq and Docker on a host with the real units. */
+/** Follows the section on DNS for hosts as printed, with the real systemd-resolved, dnsmasq and Docker on a host with the real units. */
 import { manualBlocks, needsSystemdHosts, type SystemdHost, SystemdHosts } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -31,9 +31,10 @@ async function workerWith(resolver: string): Promise<SystemdHost> {
   return host;
 }
 
-/** Runs a section's commands, and compares the output where the page shows it. */
-async function follow(host: SystemdHost, heading: string): Promise<void> {
-  for (const block of manualBlocks(`operate/resolvers#${heading}`, "(?:sh|console)")) {
+/** Runs the commands for one resolver, and compares the output where the page shows it. */
+async function follow(host: SystemdHost, resolver: string): Promise<void> {
+  for (const block of manualBlocks("use/lookups#Setting up DNS on a host", "(?:sh|console)")) {
+    if (RESOLVERS.some((other) => other !== resolver && block.includes(`restart ${other}`))) continue;
     const [, command, shown] = /^\$ (.*)\n([^]*)/.exec(block) ?? [];
     if (command === undefined) await host.run(block);
     else await expect.poll(async () => host.run(command), SOON).toBe(shown);
@@ -54,8 +55,8 @@ test.for(RESOLVERS)(
   LONG,
   async (resolver) => {
     const host = await workerWith(resolver);
-    for (const heading of ["Turn on the agent's DNS", resolver, "Check the host", "Containers"])
-      await follow(host, heading);
+    await follow(host, resolver);
+    expect(await host.run("dig +short @127.0.0.1 -p 8600 hello.patina.internal")).toBe("10.0.0.7\n");
     expect(await host.run("dig +short hello.patina.internal SRV")).toMatch(/^\d+ \d+ 80 /);
     expect(await host.run("getent hosts hello.service.consul")).toContain("10.0.0.7");
     for (const name of ["absent.patina.internal", "absent.example.test"])
@@ -71,7 +72,7 @@ test.for(RESOLVERS)(
     expect(await host.run(`getent hosts ${OTHER_NAME}`)).toContain(OTHER_ADDRESS);
     await expect.poll(async () => (await host.attempt("getent hosts hello.patina.internal")).stdout, SOON).toBe("");
     await host.run("systemctl start patina-regional@iad");
-    await follow(host, "Check the host");
+    await expect.poll(async () => host.run("getent hosts hello.patina.internal"), SOON).toContain("10.0.0.7");
 
     await host.run(
       "sed -i s/127.0.0.1:8600/127.0.0.2:53/ /etc/patina/iad.local.toml && systemctl reload patina-regional@iad",

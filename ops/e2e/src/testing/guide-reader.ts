@@ -7,7 +7,7 @@ import { vi } from "vitest";
 type Replacements = Readonly<Record<string, string>>;
 
 export const UNTIL_SETTLED = { timeout: 60_000, interval: 300 };
-const PRINTED_PORTS = { router: 7101, worker: 7107, dns: 7125, consul: 7128 };
+export const PRINTED_PORTS = { router: 7101, worker: 7107, dns: 7125, consul: 7128 };
 
 /** Each method finds the page's next command that begins with the given text. It may only skip commands that show no output. */
 export class GuideReader {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { CHECKOUT } from "../processes/programs.js";
 
-/** `place` is a page below `ops/guide`, such as `use/data`, or one of its `##` sections, such as `integrate/proxies#Caddy`. */
+/** `place` is a page below `ops/guide`, such as `use/tables`, or one of its `##` sections, such as `integrate/proxies#Caddy`. */
 export function manualText(place: string, release = CHECKOUT): string {
   const [page, heading] = place.split("#");
   const text = readFileSync(join(release, "ops/guide", `${page}.md`), "utf8");

@@ -14,7 +14,7 @@ export class Runbook {
   readonly #commands: ManualCommand[];
   #taken: ManualCommand | undefined;
 
-  /** `name` may also lead to another page or section, such as `../guide/use/data`. Throws if it does not exist. */
+  /** `name` may also lead to another page or section, such as `../guide/use/tables`. Throws if it does not exist. */
   constructor(name: string, patina: (...args: string[]) => Promise<CommandResult>) {
     this.#commands = manualCommands(`../runbooks/${name}`);
     this.#patina = patina;

@@ -1,7 +1,7 @@
 /**
  * The optional feature that lets clients find an app's machines through DNS. This file declares the `[dns]`
  * configuration section and, if the section is present, starts the DNS server on its own thread. Manual:
- * ops/guide/use/placement.md.
+ * ops/guide/use/lookups.md.
  */
 import { isUpFor, messageOf } from "@patina/base";
 import { addressSchema, type Feature } from "@patina/daemon";

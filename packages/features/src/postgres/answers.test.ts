@@ -12,7 +12,7 @@ const [BIGINT, DOUBLE, TEXT] = [20, 701, 25];
 /** The guide documents these: the listener has one type each for integers, other numbers and text. */
 const ANNOUNCED: Readonly<Record<number, number>> = { 21: BIGINT, 23: BIGINT, 1700: DOUBLE, 19: TEXT, 1043: TEXT };
 const LINE = /^(.*?)(?: -- (refused|fails|invalid|differs)?(?:: (.*)| ?(\[.*))?)?$/;
-const guide = readFileSync(new URL("../../../../ops/guide/integrate/postgres.md", import.meta.url), "utf8")
+const guide = readFileSync(new URL("../../../../ops/guide/reference/postgres.md", import.meta.url), "utf8")
   .replaceAll("`", "")
   .toLowerCase();
 

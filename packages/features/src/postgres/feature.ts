@@ -1,7 +1,7 @@
 /**
  * The optional feature that lets PostgreSQL clients, such as psql and Grafana, run read-only queries on the agent's
  * SQLite database. This file declares the `[postgres]` configuration section, and starts the listener. Manual:
- * ops/guide/integrate/postgres.md.
+ * ops/guide/reference/postgres.md.
  *
  *   wire/      the protocol: logging in, simple and extended queries, cancelling
  *   syntax/    parses a query into a tree

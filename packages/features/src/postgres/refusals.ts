@@ -10,7 +10,7 @@ export function sqlStateError(state: string, cause: string, hint: string): AppEr
 }
 
 /** The error for SQL that is valid in PostgreSQL, but for which the listener cannot produce the same result. */
-export function unsupported(what: string, hint = "Use the SQL that ops/guide/integrate/postgres.md lists."): AppError {
+export function unsupported(what: string, hint = "Use the SQL that ops/guide/reference/postgres.md lists."): AppError {
   return sqlStateError("0A000", `${what} is not supported`, hint);
 }
 

@@ -146,7 +146,7 @@ export class Cursor {
     return sqlStateError(
       "42601",
       `syntax error at ${place}`,
-      "Use the SQL that ops/guide/integrate/postgres.md lists.",
+      "Use the SQL that ops/guide/reference/postgres.md lists.",
     );
   }
 }

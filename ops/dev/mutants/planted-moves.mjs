@@ -55,7 +55,7 @@ export const PLANTED_MOVES = [
   },
   {
     name: "moves: a newer row is taken for the old one",
-    file: `${MOVES}/first-move.ts`,
+    file: `${MOVES}/same-machine.ts`,
     from: " && rowWrittenMs <= firstMoveMs",
     to: "",
     test: RULES,

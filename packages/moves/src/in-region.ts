@@ -10,7 +10,7 @@
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 
-/** One region's row and move note for a machine id. */
+/** A "place": one region's row and move note for a machine id. */
 export interface MachineAt {
   readonly region: string;
   readonly row: MachineRow | undefined;
@@ -80,15 +80,15 @@ export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): bo
  */
 export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undefined {
   if (isExpired(stored, nowMs)) return undefined;
-  const { row: rowCopy, origin: firstRegion, ...lastingFields } = stored.note;
-  const showsFirstRegion = firstRegion !== undefined && nowMs < firstRegionExpiryMs(stored.note);
-  const note = showsFirstRegion ? { ...lastingFields, origin: firstRegion } : lastingFields;
-  return rowCopy === undefined ? note : withCopyWhileNeeded(note, rowCopy, nowMs - stored.atMs);
+  const { row, origin, ...lastingFields } = stored.note;
+  const showsFirstRegion = origin !== undefined && nowMs < firstRegionExpiryMs(stored.note);
+  const note = showsFirstRegion ? { ...lastingFields, origin } : lastingFields;
+  return row === undefined ? note : withCopyWhileNeeded(note, row, nowMs - stored.atMs);
 }
 
 /** A week after a machine's first move, notes stop naming its first region, so that this region can reuse the id. */
-function firstRegionExpiryMs({ life: firstMoveMs }: MoveNote): number {
-  return (firstMoveMs ?? 0) + MOVE_NOTES_FOR_MS;
+function firstRegionExpiryMs({ life }: MoveNote): number {
+  return (life ?? 0) + MOVE_NOTES_FOR_MS;
 }
 
 /** How long readers receive iad's copy of the row. */

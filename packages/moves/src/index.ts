@@ -19,5 +19,4 @@ export {
 } from "./in-region.js";
 export { type MovePlan, planMove } from "./plan.js";
 export { planSettling } from "./settle.js";
-export type { SettlementPlan } from "./settling.js";
-export type { MoveStep } from "./steps.js";
+export type { MoveStep, SettlementPlan } from "./steps.js";

@@ -1,24 +1,33 @@
 /**
- * Plans the next step in moving a machine to another region. Each step writes a note beside that region's row. A move
- * from iad to fra takes these steps:
- *
- *   leave    iad notes "leaving" for fra
- *   arrive   fra creates its row, and notes "here"
- *   depart   iad deletes its row, and notes "gone"
- *   stay     fra notes that the move is finished
+ * Plans the next step in moving a machine to another region. The comments assume a move from iad to fra.
  *
  * The caller performs one step, reads the regions again, and repeats until the plan is `done`. The plan depends only on
  * what was read, so an interrupted move continues where it stopped.
  */
+import type { MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasRowMatchingNote, hasMoveNote, hasNoteExpired, isSameApp, type PlaceWithNote } from "./lives.js";
+import {
+  appOfNote,
+  hasMoveNote,
+  hasNoteExpired,
+  hasRowMatchingNote,
+  hasRowWithUnexpiredNote,
+  isSameApp,
+  type PlaceWithNote,
+} from "./same-machine.js";
 import { planSettlingFromNotes } from "./settle.js";
-import type { SettlementPlan } from "./settling.js";
-import { planArrival, planLeaving } from "./start-move.js";
-import { planKeepingMachineAt, step, firstNote, type MoveStep, commonStepFields } from "./steps.js";
+import {
+  commonStepFields,
+  firstNote,
+  type MoveStep,
+  noteAboutSameMachine,
+  planCancellation,
+  type SettlementPlan,
+  step,
+} from "./steps.js";
 import { Survey } from "./survey.js";
 
-export interface MoveRequest {
+interface MoveRequest {
   /** The destination, which must be among the regions that were read. */
   readonly to: string;
   /** Selects the machine if several apps use the same id. */
@@ -36,20 +45,16 @@ export type MovePlan =
   /** The machine is already moving to a different region than the requested one. */
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
 
-/**
- * Returns the next step towards the requested region, `done`, or the reason why the machine cannot move. Each of
- * `places` holds one region's row and note for the machine's id. The row and the note may each be missing.
- */
+/** Returns the next step towards the requested region, `done`, or the reason why the machine cannot move. */
 export function planMove(places: readonly MachineAt[], request: MoveRequest): MovePlan {
-  const survey = new Survey(places, request.isWhole); // `survey.at("fra")` is fra's place, if fra has answered.
+  const survey = new Survey(places, request.isWhole);
   const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
-  // `machine` is the place that has the machine's current row, as opposed to an old row that a move has left behind.
   const [machine, ...otherMachines] = survey.placesWithCurrentRow().filter((it) => isSameApp(it.app, request.app));
   if (machine !== undefined && otherMachines.length > 0)
     return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
-  // Several machines may have used the id in turn. For each, find the place that has its latest note.
+  // Several machines may have used the id in turn.
   const latestNotes = survey.latestNotePerMachine().filter((place) => isSameApp(appOfNote(place), app));
 
   // If the machine is already leaving, `arrive` is next. The note must be about the row that is beside it.
@@ -68,6 +73,37 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   return machine === to ? { kind: "done" } : planLeaving(survey, machine, to);
 }
 
+/** Plans `leave`, in which iad notes "leaving for fra". */
+function planLeaving(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
+  if (to.row !== undefined) return { kind: "occupied", region: to.region };
+  // The move overwrites the note in both regions.
+  const reserved = [from, to].find((place) => survey.isNoteReservedForOtherApp(place, from.app));
+  if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
+  const note = leavingNote(from, to.region, survey.nextMoveNumber);
+  // The machine is still running in iad, so the step must succeed even if the worker updates the row meanwhile.
+  const atSource = commonStepFields(from, from.app, { toleratesUpdates: true });
+  return step({ ...atSource, kind: "leave", note });
+}
+
+function leavingNote(from: MachineAt, destination: string, moveNumber: number): MoveNote {
+  // If iad has an unexpired note about this row, the machine has moved before. The new note then copies `life`.
+  const hasNoteOfEarlierMove = hasMoveNote(from) && hasRowWithUnexpiredNote(from);
+  const firstMoveMs = from.note?.life; // Notes of earlier releases lack this field.
+  if (hasNoteOfEarlierMove && firstMoveMs !== undefined)
+    return noteAboutSameMachine(from, moveNumber, "leaving", destination);
+  // Otherwise, this counts as the machine's first move, and `life` is the current time.
+  return firstNote(from, moveNumber, "leaving", destination);
+}
+
+/** Plans `arrive`, in which fra creates the machine's row, and notes "here, from iad" under the same move number. */
+function planArrival(survey: Survey, from: PlaceWithNote, to: MachineAt): MovePlan {
+  if (to.row !== undefined || survey.isNoteReservedForOtherApp(to, from.app))
+    return { kind: "occupied", region: to.region };
+  // The note stays `open`, or unfinished, until iad has deleted the old row.
+  const note = { ...noteAboutSameMachine(from, from.note.number, "here", from.region), open: true } as const;
+  return step({ ...commonStepFields(to, from.app), kind: "arrive", row: from.row ?? {}, note });
+}
+
 /**
  * Plans for a machine that is already leaving iad for fra. A request for fra continues the move, a request for iad
  * cancels the move, and a request for any other region fails.
@@ -79,17 +115,10 @@ function planWhileLeaving(survey: Survey, source: PlaceWithNote, requested: Mach
     // Returning undefined leaves the cancellation to `finishOrCancelOpenMoves`, which runs next. That function needs
     // fra's answer, so if fra has not answered, cancel the move right here.
     const hasDestinationAnswered = survey.at(leavingFor) !== undefined;
-    return hasDestinationAnswered ? undefined : cancelMoveFrom(survey, source);
+    return hasDestinationAnswered ? undefined : planCancellation(survey, source);
   }
   if (leavingFor !== requested.region) return { kind: "underway", from: source.region, to: leavingFor };
   return planArrival(survey, source, requested);
-}
-
-/** Plans a step that replaces iad's note `leaving` with a newer note `here`, so that the machine stays in iad. */
-function cancelMoveFrom(survey: Survey, source: PlaceWithNote): MovePlan {
-  const placeToKeep = source;
-  const abandonedDestination = source.note.region;
-  return planKeepingMachineAt(survey, source, placeToKeep, abandonedDestination);
 }
 
 /**
@@ -111,7 +140,7 @@ function finishOrCancelOpenMoves(
   // iad's old row current again.
   if (proposal.kind === "orphaned") return step(proposal.revival);
   // The machine has arrived in fra, but is now wanted back in iad. Keep iad's old row instead of deleting it.
-  if (proposal.kind === "step" && isTurningBack(proposal.step, to, machine)) return cancelMoveFrom(survey, to);
+  if (proposal.kind === "step" && isTurningBack(proposal.step, to, machine)) return planCancellation(survey, to);
   return proposal;
 }
 
@@ -126,9 +155,9 @@ function isTurningBack(
 ): to is PlaceWithNote {
   const deletesRequestedRow = kind === "depart" && region === to.region;
   if (!deletesRequestedRow || !hasMoveNote(to)) return false;
-  const { region: movedTo, number: moveNumber } = note; // The step would note "gone to fra, in move 3".
-  const hasArrivedElsewhere = machine?.region === movedTo;
-  const isSameMove = to.note.number === moveNumber && to.note.region === movedTo;
+  // The step would note "gone to fra, in move 3".
+  const hasArrivedElsewhere = machine?.region === note.region;
+  const isSameMove = to.note.number === note.number && to.note.region === note.region;
   const isStillLeaving = isSameMove && to.note.state === "leaving";
   return hasArrivedElsewhere && isStillLeaving;
 }

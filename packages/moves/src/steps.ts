@@ -11,9 +11,8 @@
  * A note also has the `number` of its move, and lookups follow the note with the highest number.
  */
 import type { MachineRow, MoveNote, RegionNote } from "@patina/endpoints";
-import { expectedRow } from "./expected-row.js";
 import type { MachineAt, RowRead } from "./in-region.js";
-import { type PlaceWithNote, appOfNote } from "./lives.js";
+import { appOfNote, hasRowMatchingNote, type PlaceWithNote } from "./same-machine.js";
 import type { Survey } from "./survey.js";
 
 /** One transaction in `region`. It is rejected if that region's row or note has changed since it was read. */
@@ -21,7 +20,6 @@ export type MoveStep = {
   readonly region: string;
   readonly note: MoveNote;
   readonly app: string | undefined;
-  /** The row as the planner read it, or null if the region had no row. */
   readonly read: RowRead;
 } & (
   | { readonly kind: "leave" | "stay" } // These only write the note.
@@ -35,13 +33,28 @@ export interface StepPlan {
   readonly step: MoveStep;
 }
 
+/** The next step in finishing or cancelling ("settling") an interrupted move, or an obstacle. */
+export type SettlementPlan =
+  | StepPlan
+  /** Several regions have different machines with this id. */
+  | { readonly kind: "ambiguous"; readonly regions: readonly string[] }
+  /** The region has another app's machine with this id, or still needs that app's note. */
+  | { readonly kind: "occupied"; readonly region: string }
+  /**
+   * Someone has deleted the new row in fra (`home`), while iad (`region`) still has the old row. If the operator says
+   * that the machine still runs, the step `revival` makes lookups use iad's row again.
+   */
+  | { readonly kind: "orphaned"; readonly region: string; readonly home: string; readonly revival: MoveStep }
+  /** The next step depends on a region that has not answered. */
+  | { readonly kind: "unread" };
+
 export function step(next: MoveStep): StepPlan {
   return { kind: "step", step: next };
 }
 
 /**
- * Builds the fields that all steps share. `place` is one region's row and note, as they were read. With
- * `toleratesUpdates`, the step stays valid even if the machine's worker updates the row before the step runs.
+ * Builds the fields that all steps share. With `toleratesUpdates`, the step stays valid even if the machine's worker
+ * updates the row before the step runs.
  */
 export function commonStepFields(
   place: MachineAt,
@@ -52,13 +65,26 @@ export function commonStepFields(
 }
 
 /**
- * Builds a machine's first note. A new machine may reuse an id, so the note identifies its machine by two fields:
- * `life` is the time of the first note, and `origin` is the region that the machine first left.
+ * A step works like a compare-and-swap. Returns the condition that must still hold when it runs:
+ *
+ *   null                 there is still no row
+ *   { app }              the row still belongs to this app, but may have been updated
+ *   { app, writtenMs }   in addition, the row has not been written since
  */
+function expectedRow(asRead: MachineAt, toleratesUpdates: boolean | undefined): RowRead {
+  if (asRead.row === undefined) return null;
+  const app = asRead.app ?? "";
+  // A worker may keep updating its machine's row during a move, and that should not fail the step. But a write could
+  // also be a new machine that reuses the id. So by default, updates are allowed only if the region's note identifies
+  // the row as the moving machine's.
+  const mayBeUpdated = toleratesUpdates ?? hasRowMatchingNote(asRead);
+  return mayBeUpdated ? { app } : { app, writtenMs: asRead.writtenMs };
+}
+
+/** Builds a machine's first note, which fixes the `life` and `origin` that identify the machine from then on. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
-  const { nowMs: regionClockMs, writtenMs: rowWrittenMs } = place;
   // A row written after `life` would look like a newer machine, so `life` must not precede the row's last write.
-  const firstNotedMs = Math.max(regionClockMs ?? 0, rowWrittenMs ?? 0);
+  const firstNotedMs = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
   const note = { number, state, region: otherRegion, life: firstNotedMs };
   // A first note says "here" if it only marks a new machine, which an earlier machine's note "gone" would otherwise
   // hide. The new machine has left no region, so it has no `origin`.
@@ -82,12 +108,17 @@ export function noteAboutSameMachine(
  * 4: here, from fra", as if the machine had come back.
  */
 export function planKeepingMachineAt(
-  allRegions: Survey,
+  survey: Survey,
   latestNote: PlaceWithNote,
   home: MachineAt,
   fromRegion: string,
 ): StepPlan {
-  const arrivalNote = noteAboutSameMachine(latestNote, allRegions.nextMoveNumber, "here", fromRegion);
+  const arrivalNote = noteAboutSameMachine(latestNote, survey.nextMoveNumber, "here", fromRegion);
   // The note is `open`, as after `arrive`, so it cannot expire. The kind is `stay`, because the row needs no writing.
   return step({ ...commonStepFields(home, appOfNote(latestNote)), kind: "stay", note: { ...arrivalNote, open: true } });
+}
+
+/** Replaces iad's note "leaving for fra" with a newer note "here, from fra", so that the machine stays in iad. */
+export function planCancellation(survey: Survey, source: PlaceWithNote): StepPlan {
+  return planKeepingMachineAt(survey, source, source, source.note.region);
 }

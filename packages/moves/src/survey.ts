@@ -1,6 +1,6 @@
 /**
- * Combines what all regions have for one machine id, so that the next step of a move can be planned. Each region (a
- * "place") may have the machine's row, and a note about its last move. After a move from iad to fra, the places are:
+ * Combines what all regions have for one machine id, so that the next step of a move can be planned. After a move from
+ * iad to fra, the places are:
  *
  *   { region: "iad",      note: { number: 1, state: "gone", region: "fra" } }
  *   { region: "fra", row, note: { number: 1, state: "here", region: "iad" } }
@@ -9,9 +9,18 @@
  * rows and notes may be about several machines.
  */
 import { currentRegionOf, latestFirst, type RegionNote } from "@patina/endpoints";
-import type { MachineAt } from "./in-region.js";
-import { hasMoveNote, hasRowOfSameMachine, isSameMachine, type PlaceWithNote } from "./lives.js";
-import { isReservedForOtherApp } from "./reserved-notes.js";
+import { isRecentMove, isUnfinished, type MachineAt } from "./in-region.js";
+import {
+  appOfNote,
+  hasMoveNote,
+  hasNoteExpired,
+  hasRowOfSameMachine,
+  isSameApp,
+  isSameMachine,
+  type PlaceWithNote,
+  storedNoteAt,
+  visibleNoteAt,
+} from "./same-machine.js";
 
 export class Survey {
   /** One entry for each region that has answered. */
@@ -64,11 +73,29 @@ export class Survey {
   }
 
   /**
-   * A region stores only one note per id. Returns whether `app` must not write it, because another app's machine needs
-   * the note unchanged, either for lookups or as the evidence that a move with a lost arrival has to be repeated.
+   * A region stores only one note per id, but the apps `shop` and `blog` can each have an `m1`. Returns whether `app`
+   * must not write the note in `target`, because another app's machine needs it unchanged.
    */
-  isNoteReservedForOtherApp(place: MachineAt, app: string | undefined): boolean {
-    const movesToRepeat = this.latestNotePerMachine().filter((latest) => this.isArrivalLost(latest));
-    return isReservedForOtherApp(place, app, { allNotes: this.notes, movesToRepeat });
+  isNoteReservedForOtherApp(target: MachineAt, app: string | undefined): boolean {
+    const isOfOtherApp = (noted: PlaceWithNote): boolean => !isSameApp(appOfNote(noted), app) && !hasNoteExpired(noted);
+    // Suppose that fra has lost the arrival of shop's `m1`. The only evidence is that iad says "gone to fra" while fra
+    // has no note as new as iad's. If blog wrote a note in either region, shop's move would never be repeated.
+    for (const source of this.latestNotePerMachine().filter((latest) => this.isArrivalLost(latest))) {
+      const startsOrEndsAtTarget = source === target || source.note.region === target.region;
+      if (startsOrEndsAtTarget && isOfOtherApp(source)) return true;
+    }
+    return hasMoveNote(target) && isOfOtherApp(target) && isNeededByLookups(target, this.notes);
   }
+}
+
+function isNeededByLookups(place: PlaceWithNote, allNotes: readonly PlaceWithNote[]): boolean {
+  // Lookups need a note until its move has finished. They also need a note for ten minutes after it was written,
+  // because they may still be using responses from before the move.
+  if (isUnfinished(place.note)) return true;
+  const regionClockMs = place.nowMs ?? Infinity; // If the region has not reported its time, the note counts as old.
+  if (isRecentMove(storedNoteAt(place), regionClockMs)) return true;
+
+  // For a week after a machine's first move, its notes name the region where it was created (`origin`), say iad. During
+  // that week, lookups would mistake a new `m1` in iad for the old row, and hide it. iad's own note prevents that.
+  return allNotes.some((notePlace) => visibleNoteAt(notePlace)?.origin === place.region);
 }

@@ -3,12 +3,13 @@
  *
  * When `m1` moves from iad to fra, iad notes "gone to fra", and fra notes "here, from iad". Suppose that iad later has
  * a row `m1` again. A leftover of the moved machine must be deleted, but a new machine that reuses the id must be kept.
+ *
+ * Every note about a machine therefore repeats when it first moved (`life`) and from where (`origin`). Notes of earlier
+ * releases lack both.
  */
-import type { MoveNote, RegionNote } from "@patina/endpoints";
-import { areEndsOfOneMove, isRowFromBeforeFirstMove, isSameFirstMove, namesFirstMove } from "./first-move.js";
-import { isExpired, isUnfinished, type StoredNote, type MachineAt, visibleNote } from "./in-region.js";
+import { areAboutSameMachine, type MoveNote, type RegionNote, regionOfCreation } from "@patina/endpoints";
+import { isExpired, isUnfinished, type MachineAt, type StoredNote, visibleNote } from "./in-region.js";
 
-/** A place that has a note. A place (`MachineAt`) is one region's row and note for a machine id. */
 export type PlaceWithNote = MachineAt & RegionNote;
 
 export function hasMoveNote(place: MachineAt): place is PlaceWithNote {
@@ -27,27 +28,30 @@ export function appOfNote({ noteApp, app }: MachineAt): string | undefined {
   return noteApp === undefined || noteApp === "" ? app : noteApp;
 }
 
-/** The note together with its app, and the time at which it was written. */
 export function storedNoteAt({ note, noteApp = "", notedMs = 0 }: PlaceWithNote): StoredNote {
   return { note, app: noteApp, atMs: notedMs };
 }
 
-/** A note expires a week after its move has finished. */
 export function hasNoteExpired(notePlace: PlaceWithNote): boolean {
   return isExpired(storedNoteAt(notePlace), notePlace.nowMs ?? 0);
 }
 
-/** Returns the note without its expired fields, or undefined if the whole note has expired. */
 export function visibleNoteAt(notePlace: PlaceWithNote): MoveNote | undefined {
   return visibleNote(storedNoteAt(notePlace), notePlace.nowMs ?? 0);
 }
 
-/** Whether two regions' notes are about the same machine. */
 export function isSameMachine(a: PlaceWithNote, b: PlaceWithNote): boolean {
-  // A note identifies its machine by when and where that machine first moved.
-  if (namesFirstMove(a.note) && namesFirstMove(b.note)) return isSameFirstMove(a.note, b.note);
+  if (a.note.life !== undefined && b.note.life !== undefined)
+    return areAboutSameMachine(a.note, b.note) && a.note.origin === b.note.origin;
   // Earlier releases did not record the first move. Their notes match if they describe one move, or name the same app.
   return areEndsOfOneMove(a, b) || isSameApp(appOfNote(a), appOfNote(b));
+}
+
+/** Matches iad's "move 2, gone to fra" with fra's "move 2, here from iad", even if they name no first move. */
+function areEndsOfOneMove(a: RegionNote, b: RegionNote): boolean {
+  // `a.region` stores the note, and `a.note.region` is the other end of the move.
+  const pointAtEachOther = a.note.region === b.region && b.note.region === a.region;
+  return a.note.number === b.note.number && pointAtEachOther;
 }
 
 /** Whether the note in `place` shows an unfinished move, and is about the same machine as the note in `notePlace`. */
@@ -81,7 +85,18 @@ export function hasRowOfSameMachine(rowPlace: MachineAt, notePlace: PlaceWithNot
     if (!hasNoteExpired(rowPlace)) return false;
   }
   // iad has no valid note about its row. A moved row always arrives with a note, so this row can match only if it is
-  // the original from before the first move. Suppose that fra's note says that `m1` first left iad at 10:00. A row
-  // written in iad at 09:00 is that machine, and a row written at 11:00 is a new machine.
+  // the original from before the first move.
   return isSameApp(rowPlace.app, appOfNote(notePlace)) && isRowFromBeforeFirstMove(rowPlace, notePlace);
+}
+
+/**
+ * Suppose that a note says that `m1` first moved out of iad at 10:00, and iad now has a row `m1`. If that row was
+ * written at 09:00, it is the original, which a restore has brought back. If at 11:00, it is another machine.
+ */
+function isRowFromBeforeFirstMove(withRow: MachineAt, withNote: MachineAt & RegionNote): boolean {
+  const isInFirstRegion = regionOfCreation(withNote) === withRow.region;
+  // For a note of an earlier release, the time at which it was written is used instead.
+  const firstMoveMs = withNote.note.life ?? withNote.notedMs ?? Infinity;
+  const rowWrittenMs = withRow.writtenMs ?? 0;
+  return isInFirstRegion && rowWrittenMs <= firstMoveMs;
 }

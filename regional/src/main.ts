@@ -19,7 +19,7 @@ import { openWorkerView, type WorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { recordWorkerOutages } from "./workers/outages.js";
-import { serveUnhealthyApps } from "./workers/unhealthy-apps-route.js";
+import { serveUnhealthyApps } from "./workers/health-census.js";
 import { WorkerTracking } from "./workers/worker-parts.js";
 import { workerState } from "./workers/state-responses.js";
 

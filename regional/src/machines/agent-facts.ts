@@ -1,20 +1,24 @@
 /**
- * Gathers what gossip and the replicated records say about the region's agents. `Workers` decides from these facts
- * which workers are down.
- *
- * A worker is a name such as `iad-2`, which several hosts may use in succession. Each host's agent is a node with its
- * own id. The "roster" is the replicated list of the nodes that are current members.
+ * Gathers what gossip and the replicated records say about the region's agents. Nothing is decided here: `Workers`
+ * judges from these facts which hosts are down.
  */
-import { hlcToMs } from "@patina/base";
-import { type AgentSeen, replacedNodes } from "@patina/endpoints";
-import { describeAgent } from "./describe-agent.js";
+import { hlcToMs, isUpFor } from "@patina/base";
+import { type AgentSeen, areAllRemoved, isInTransfer, removedNodes, replacedNodes } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
-import type { AgentSelection } from "./refresh-scope.js";
 
 export type AgentFactsSource = Pick<
   HostAgent,
   "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "isContested" | "members" | "nodeId" | "database"
 >;
+
+/** The agents that one refresh covers. */
+export interface AgentSelection {
+  /** The node ids of the current members, including this agent. */
+  readonly roster: ReadonlySet<string>;
+  readonly workers: ReadonlySet<string>;
+  /** The names that renamed nodes had before. */
+  readonly formerNames: readonly { readonly node: string; readonly worker: string }[];
+}
 
 interface AgentFacts {
   readonly agents: AgentSeen[];
@@ -30,18 +34,46 @@ export function gatherAgentFacts(
   wallMs: number,
 ): AgentFacts {
   const { database, nodeId } = daemon;
+  const { members, orders } = database;
   const ownWorker = database.owners.self.worker;
   const workerByNode = new Map<string, string>();
   for (const worker of workers) for (const node of database.workers.nodesNamed(worker)) workerByNode.set(node, worker);
-  // A node is "replaced" if it was removed, and a new host has taken its worker name. Removals are recorded in
-  // `orders`, the workers' administrative records.
-  const replaced = replacedNodes(workerByNode, (worker) => database.orders.of(worker));
-  const gossipStates = new Map(daemon.members().map(({ nodeId: node, state }) => [node, state]));
+  const replaced = replacedNodes(workerByNode, (worker) => orders.of(worker));
+  const gossipStates = new Map(daemon.members().map((member) => [member.nodeId, member.state]));
   const sinceRestoreMs = msSinceRestore(daemon, wallMs);
 
+  const describe = (node: string): AgentSeen => {
+    const isSelf = node === nodeId;
+    const state = isSelf ? "alive" : gossipStates.get(node);
+    // Unlike the gossip state, this record survives restarts.
+    const departure = members.departure(node);
+    // A restore has dropped the node from the roster, but nobody has evicted it.
+    const isExpectedBack = members.wasAbsentAtRestore(node) && !members.isNodeEvicted(node);
+
+    // Normally these two are the same. A replaced node still claims `iad-2`, but its successor is that worker now.
+    const claimedName = isSelf ? ownWorker : workerByNode.get(node);
+    const worker = replaced.has(node) ? undefined : workerByNode.get(node);
+    const competesForName = claimedName !== undefined && isUpFor("work", state);
+    return {
+      node,
+      worker,
+      state,
+      departure: departure && { how: departure.how, agoMs: wallMs - hlcToMs(departure.hlc) },
+      wasDead: daemon.deadAtLastStop.has(node),
+      awaitedForMs: isExpectedBack ? sinceRestoreMs : undefined,
+      isBehind: !isSelf && !daemon.hasCaughtUpWith(node),
+      isContested: isSelf && daemon.isContested,
+      isEnlisted: roster.has(node),
+      isRemoved: claimedName !== undefined && removedNodes(orders.of(claimedName)).includes(node),
+      isInTransfer: worker !== undefined && isInTransfer(orders.of(worker), node, wallMs),
+      isUnnamed: isSelf && workerByNode.get(node) !== ownWorker,
+      // Older hosts matter only in a name conflict, so they are looked up only for a live node.
+      olderNodes: competesForName ? olderNodesOf(daemon, node, claimedName) : [],
+    };
+  };
+
   const nodes = new Set([...roster, ...workerByNode.keys()]);
-  const region = { roster, workerByNode, replaced, gossipStates, ownWorker, sinceRestoreMs, wallMs };
-  const currentAgents = [...nodes].map((node) => describeAgent(daemon, node, region));
+  const currentAgents = [...nodes].map(describe);
   return {
     agents: [...currentAgents, ...formerNames.map(agentForFormerName)],
     isSelfReplaced: replaced.has(nodeId) && workerByNode.get(nodeId) === ownWorker,
@@ -67,4 +99,33 @@ function msSinceRestore({ database, nodeId }: AgentFactsSource, wallMs: number):
   if (!database.members.wasAbsentAtRestore(nodeId)) return undefined;
   const firstJoinTimestamp = database.members.firstEnlistment();
   return firstJoinTimestamp === undefined ? 0 : wallMs - hlcToMs(firstJoinTimestamp);
+}
+
+/** The nodes of the hosts that got the worker name before `node`, except removed ones. */
+export function olderNodesOf(daemon: AgentFactsSource, node: string, worker: string): string[] {
+  const { database } = daemon;
+  const isOnlyNodeWithName = database.workers.nodesNamed(worker).every((it) => it === node);
+  if (isOnlyNodeWithName) return [];
+
+  const hostsOldestFirst = database.workerRows.hosts(worker);
+  let position = hostsOldestFirst.findIndex(({ nodes }) => nodes.includes(node));
+  if (position === -1) {
+    // The node is this agent, which has not recorded its name yet. If its host is a new one, all the others are older.
+    if (!isDistinctHost(daemon)) return [];
+    position = hostsOldestFirst.length;
+  }
+  const olderNodes = hostsOldestFirst.slice(0, position).flatMap(({ nodes }) => nodes);
+  const removed = removedNodes(database.orders.of(worker));
+  return olderNodes.filter((it) => !removed.includes(it));
+}
+
+/**
+ * Whether this host counts as different from earlier hosts with its worker name. A host without a certificate gets a
+ * new node id with each new disk, so it is assumed to be the same host unless the earlier ones were removed.
+ */
+export function isDistinctHost({ database, credentials }: AgentFactsSource): boolean {
+  if (credentials !== undefined) return true;
+  const { worker } = database.owners.self;
+  const earlierNodes = database.workers.nodesNamed(worker);
+  return earlierNodes.length > 0 && areAllRemoved(database.orders.of(worker), earlierNodes);
 }

@@ -3,8 +3,8 @@
  * read on the main thread. A long list is read in a separate reader process and arrives in batches, so that it does not
  * block other requests.
  *
- * The SQL view `app_placement` gives each app a class, `serving` or `standby`. If the view fails on a row, even a long
- * list is read on the main thread, because `AppReader.apps` can fall back to an app's last known class.
+ * If the view `app_placement` fails on a row, even a long list is read on the main thread, because `AppReader.apps` can
+ * fall back to an app's last known class.
  */
 import { appNameProblem, asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";

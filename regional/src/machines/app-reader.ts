@@ -1,21 +1,17 @@
 /**
- * Reads which apps the region has, for the publisher and the API. The source is the SQL view `app_placement`, which
- * gives each app a class: `serving` if it has a started machine, and otherwise `standby`. If the schema has no such
- * view, an equivalent query is derived from its tables. This file also reads an app's high-water mark, which is the
- * latest timestamp of its rows.
+ * Reads which apps the region has, and their classes, for the publisher and the API. The source is the SQL view
+ * `app_placement`. If the schema has no such view, an equivalent query is derived from its tables.
  */
 import { AppError, type Hlc, type SqlValue } from "@patina/base";
 import {
   parseSchema,
   PLACEMENT_VIEW,
   quoteName,
-  sqlError,
   type ReplicatedDatabase,
+  sqlError,
   unpublishedTablesWarning,
 } from "@patina/database";
 import { hasMovedLately } from "../moves/notes.js";
-import { derivedView } from "./derived-view.js";
-import { ViewDefinition } from "./view-definition.js";
 
 /** A name that SQLite may store as an integer, such as `42` but not `042`. Up to 18 digits always fit into 64 bits. */
 const INTEGER_NAME = /^(0|[1-9]\d{0,17})$/;
@@ -30,7 +26,7 @@ export interface AppPlacement {
 }
 
 /** Returns the app's class from the last successful read, or undefined if no read has succeeded. */
-export type LastClass = (app: string) => PlacementClass | undefined;
+type LastClass = (app: string) => PlacementClass | undefined;
 
 /** Reads apps from the view. A user-defined view may fail on an app's rows, and that app then keeps its last class. */
 export class AppReader {
@@ -79,10 +75,7 @@ export class AppReader {
     return `SELECT app, class FROM ${this.#viewSql} ORDER BY app`;
   }
 
-  /**
-   * The version of the view's definition, or undefined if this agent must not publish. The version changes when the
-   * view or a column that the view uses changes. The publisher then re-examines all apps.
-   */
+  /** The version of the view's definition, or undefined if this agent must not publish. */
   get definitionVersion(): number | undefined {
     const { version } = this.#viewDefinition;
     if (version !== undefined) return version;
@@ -191,4 +184,111 @@ function distinctNames(rows: readonly SqlValue[][]): string[] {
 
 function classFrom(value: SqlValue | undefined): PlacementClass {
   return value === "serving" ? "serving" : "standby";
+}
+
+/**
+ * Returns a query that works like the default schema's view, over all machine tables. Undefined if the schema has no
+ * machine table.
+ */
+function derivedView(database: Pick<ReplicatedDatabase, "apps" | "columns">): string | undefined {
+  const tables = database.apps.machineTables();
+  if (tables.length === 0) return undefined;
+  const has = (table: string, column: string): boolean =>
+    database.columns(table).some((name) => name.toLowerCase() === column);
+  const withState = tables.filter((table) => has(table, "state"));
+  const rows = tables.map((table) => {
+    const app = quoteName(database.apps.appColumn(table) ?? "app");
+    // Rows without a `state` column normally count as started. But if other tables have states and this one has no
+    // addresses either, it holds things such as volumes, which must not attract traffic.
+    const assumed = withState.length === 0 || has(table, "address") ? "'started'" : "'stopped'";
+    const state = withState.includes(table) ? "state" : assumed;
+    return `SELECT ${app} AS app, ${state} IS 'started' AS serves FROM ${quoteName(table)}
+      WHERE ${app} IS NOT NULL AND ${state} IS NOT 'destroyed'`;
+  });
+  return `SELECT app, iif(max(serves), 'serving', 'standby') AS class FROM (${rows.join(" UNION ALL ")}) GROUP BY app`;
+}
+
+/** Patina exposes each replicated table as a view over a `_patina_rows_` table. This pattern recognises those views. */
+const TABLE_VIEW = /_patina_rows_/;
+const WORDS = /[\p{L}_][\p{L}\p{N}_$]*/gu;
+/** An asterisk that stands for columns, unlike the one in `count(*)`. */
+const ALL_COLUMNS = /(?<!\(\s*)\*/;
+
+/**
+ * Detects schema changes that can affect the view. After such a change the publisher re-examines every app, which takes
+ * seconds in a large region, so unrelated changes such as an unused new column must not count. The fingerprint
+ * therefore covers only the SQL and the columns that the view depends on.
+ */
+class ViewDefinition {
+  readonly #database: ReplicatedDatabase;
+  #schemaVersion: SqlValue | undefined;
+  /**
+   * The schema's source. A comment such as `-- @app` can change the derived view without changing SQLite's schema
+   * version.
+   */
+  #schemaSql: string | undefined;
+  #fingerprint: string | undefined;
+  #version = 0;
+
+  constructor(database: ReplicatedDatabase) {
+    this.#database = database;
+  }
+
+  /**
+   * A counter that increases when the view changes, or any view, table or column that it refers to. Undefined if there
+   * is no view.
+   */
+  get version(): number | undefined {
+    this.#refreshIfSchemaChanged();
+    return this.#fingerprint === undefined ? undefined : this.#version;
+  }
+
+  #refreshIfSchemaChanged(): void {
+    const [[schemaVersion] = []] = this.#database.read("PRAGMA schema_version");
+    const { sql } = this.#database.schemas;
+    if (schemaVersion === this.#schemaVersion && sql === this.#schemaSql) return;
+    this.#schemaSql = sql;
+    this.#schemaVersion = schemaVersion;
+    const fingerprint = this.#rescanDependencies();
+    if (fingerprint !== this.#fingerprint) this.#version++;
+    this.#fingerprint = fingerprint;
+  }
+
+  /** Returns the fingerprint, or undefined if there is no view. */
+  #rescanDependencies(): string | undefined {
+    const views = new Map(
+      this.#database
+        .read("SELECT lower(name), sql FROM sqlite_schema WHERE type = 'view'")
+        .map(([name, sql]) => [String(name), String(sql)]),
+    );
+    const placement = views.get(PLACEMENT_VIEW) ?? derivedView(this.#database);
+    if (placement === undefined) return undefined;
+    views.set(PLACEMENT_VIEW, placement);
+    const tables = new Set<string>();
+    const texts: string[] = [];
+    const words = new Set([PLACEMENT_VIEW]);
+    // The set grows during the loop, so the loop also visits every view that a visited view mentions.
+    for (const word of words) {
+      const sql = views.get(word);
+      if (sql === undefined) continue;
+      if (TABLE_VIEW.test(sql)) {
+        tables.add(word);
+        continue;
+      }
+      texts.push(sql);
+      for (const [found] of sql.matchAll(WORDS)) words.add(found.toLowerCase());
+    }
+    const usesAllColumns = texts.some((sql) => ALL_COLUMNS.test(sql));
+    return [...texts, ...this.#describeUsedColumns(tables, words, usesAllColumns)].join("\n");
+  }
+
+  /** The SQL is not parsed, so a column counts as used if its name is among the `words` of the visited views. */
+  #describeUsedColumns(tables: ReadonlySet<string>, words: ReadonlySet<string>, usesAllColumns: boolean): string[] {
+    return [...tables].sort().flatMap((table) => {
+      const allColumns = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
+      const used = allColumns.filter(([, name]) => usesAllColumns || words.has(String(name).toLowerCase()));
+      // Leave out each column's first field, its position, which does not affect the view.
+      return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
+    });
+  }
 }

@@ -7,10 +7,16 @@
  * 3. "Partial": as many shortened rows as fit. The rest are only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
-import { quoteName } from "@patina/database";
-import { AND_NOT_DESTROYED, countNotDestroyed, DESTROYED, type RowSource, selectAppRows } from "./app-row-queries.js";
-import { type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
-import { estimateRowBytes } from "./row-size.js";
+import { quoteName, type ReplicatedDatabase } from "@patina/database";
+import {
+  estimateRowBytes,
+  fromWhereAppSql,
+  type Group,
+  groupsOf,
+  type Instance,
+  isStarted,
+  STATE,
+} from "./instances.js";
 
 /** No single app may exceed these two limits. */
 const ROWS_MAX = 50_000;
@@ -22,6 +28,15 @@ const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
  * the unlisted ones do not count as `leftOut`.
  */
 const WITH_DESTROYED_MAX = 1000;
+/**
+ * In a shortened row, a value above its limit becomes NULL. The limit `needed` applies to the key, `id` and `tags`,
+ * which endpoint lists need. The limit `usual` applies to all other columns.
+ */
+const SHORT_BYTES = { usual: 300, needed: 16 << 10 };
+const DESTROYED = "destroyed";
+const AND_NOT_DESTROYED = ` AND ${STATE} IS NOT '${DESTROYED}'`;
+
+type RowSource = Pick<ReplicatedDatabase, "apps" | "columns" | "read" | "rows">;
 
 interface CachedRow {
   readonly row: Instance;
@@ -48,10 +63,7 @@ export class AppRows {
   bytes = 0;
   readonly #database: RowSource;
   readonly #app: string;
-  /**
-   * The machine tables, each split into started rows and other rows. The groups of started rows are read first, so
-   * started machines are the last to be left out.
-   */
+  /** The groups of started rows are read first, so started machines are the last to be left out. */
   readonly #groups: readonly Group[];
   readonly #rowsById = new Map<string, CachedRow>();
   #destroyedCount = 0;
@@ -196,4 +208,27 @@ export function idOf(table: string, key: readonly SqlValue[]): string {
   const [first] = key;
   if (key.length === 1 && typeof first === "string") return `${table}\0${first}`;
   return `${table}\0\0${JSON.stringify(key.map((value) => [typeof value, valueToJson(value)]))}`;
+}
+
+/** Selects each row's columns, followed by its key. For example: `SELECT *, "id" FROM "machines" WHERE "app" = ?`. */
+function selectAppRows(database: RowSource, group: Group, isShortened: boolean): string {
+  const columns = isShortened ? group.columns.map((name) => shortenedColumn(group, name)).join() : "*";
+  return `SELECT ${columns}, ${group.key.map(quoteName).join()} ${fromWhereAppSql(database, group.table)}`;
+}
+
+/** Returns SQL that replaces a long value with NULL. SQLite knows a value's length without reading the value. */
+function shortenedColumn(group: Group, name: string): string {
+  const isNeeded = group.key.includes(name) || ["id", "tags"].includes(name);
+  const maxBytes = isNeeded ? SHORT_BYTES.needed : SHORT_BYTES.usual;
+  return `iif(octet_length(${quoteName(name)}) > ${maxBytes}, NULL, ${quoteName(name)})`;
+}
+
+function countNotDestroyed(database: RowSource, groups: readonly Group[], app: string): number {
+  let count = 0;
+  for (const { table, columns, where } of groups) {
+    const stateFilter = columns.includes(STATE) ? AND_NOT_DESTROYED : "";
+    const sql = `SELECT count(*) ${fromWhereAppSql(database, table)} AND ${where}${stateFilter}`;
+    count += Number(database.read(sql, [app])[0]?.[0] ?? 0);
+  }
+  return count;
 }

@@ -3,14 +3,11 @@
  * - A watch (`/v1/apps/:app/watch`) streams one app.
  * - A catalog (`/v1/catalog`) streams all apps of the region.
  *
- * Each stream subscribes to a feed, and converts the feed's lines into the route's public format. After an app changes,
- * the feed sends a line with a `part`: the app's machines in this region, and any reasons to avoid them.
+ * Each stream subscribes to a feed, and converts the feed's lines into the route's public format.
  */
-import { AppError, type ReplicaState } from "@patina/base";
+import { AppError, FairShares, type ReplicaState } from "@patina/base";
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
-import type { AppReply, Feed, LinkReply, RegionPart } from "@patina/view";
-import { feedLines, QUIET } from "./feed-lines.js";
-import { type Lines, StreamLimit } from "./stream-limit.js";
+import type { AppReply, Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
 
 /** The limits on open streams. */
 const WATCHES_MAX = 4096;
@@ -19,8 +16,16 @@ const CATALOGS_MAX = 64;
 const WATCH_KEEPALIVE_MS = 5000;
 const CATALOG_KEEPALIVE_MS = 2000;
 const KEEPALIVE_LINE = "{}\n";
+/** Yielded instead of a line when the feed has been quiet, so that the caller can send a keepalive. */
+const QUIET = undefined;
+/**
+ * The most output that is queued for a slow client. Beyond this, the feed remembers only the names of the changed apps.
+ */
+const WAITING_MAX = { lines: 64, chars: 1 << 20 };
 
-export interface StreamsInputs {
+type Lines = AsyncGenerator<string, void, void>;
+
+interface StreamsInputs {
   /** The feed for catalogs. */
   readonly feed: Feed;
   /** The feed for watches of one app. */
@@ -52,7 +57,6 @@ export class AppStreams {
   async *#watch(app: string, limit: number, signal: AbortSignal): Lines {
     let previousLine = "";
     for await (const feedLine of feedLines(this.#inputs.watchFeed, { follow: app }, WATCH_KEEPALIVE_MS, signal)) {
-      // The feed yields `QUIET` if nothing has changed for the keepalive interval.
       if (feedLine === QUIET) {
         yield KEEPALIVE_LINE;
         continue;
@@ -101,7 +105,6 @@ export class AppStreams {
 
 /** Reduces an app's state to at most `limit` machines, and omits the workers' addresses (`nodes`). */
 function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, rules: EndpointRules): RegionPart {
-  // A null class means that the region does not have the app.
   if (part.class === null) return part;
   const machines = truncateMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;
@@ -109,18 +112,98 @@ function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, ru
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 
-function catalogEntry(app: string, { class: cls, machines, hosts, moves, out, left_out: leftOut }: RegionPart): object {
-  if (cls === null) return { app };
-  return {
-    app,
-    instances: machines.filter(({ state }) => state !== "destroyed"),
-    hosts, // The workers that are down.
-    moves, // The machines that are moving between regions.
-    out, // Other reasons to avoid machines, such as a drain.
-    left_out: leftOut,
-  };
+function catalogEntry(app: string, part: RegionPart): object {
+  if (part.class === null) return { app };
+  const instances = part.machines.filter(({ state }) => state !== "destroyed");
+  return { app, instances, hosts: part.hosts, moves: part.moves, out: part.out, left_out: part.left_out };
 }
 
 function jsonLine(document: object): string {
   return `${JSON.stringify(document)}\n`;
+}
+
+/**
+ * Limits the open streams of one kind, so that one client cannot take them all. At the limit, the client with the most
+ * streams loses its oldest, or gets `too-many` if it is the one asking.
+ */
+class StreamLimit {
+  readonly #open = new FairShares<AbortController>();
+  readonly #max: number;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /** Admits a stream. The signal that `linesUntil` receives fires when the client disconnects or loses the stream. */
+  admit(client: string, disconnected: AbortSignal, linesUntil: (signal: AbortSignal) => Lines): Lines {
+    if (this.#open.size >= this.#max) this.#makeRoom(client);
+    return this.#run(client, disconnected, linesUntil);
+  }
+
+  #makeRoom(client: string): void {
+    const evicted = this.#open.itemToEvictFor(client);
+    if (evicted === undefined)
+      throw new AppError("too-many", `${this.#max} such streams are open, and this caller has its share`, {
+        hint: "Ask another agent.",
+      });
+    this.#open.delete(evicted);
+    evicted.abort();
+  }
+
+  async *#run(client: string, disconnected: AbortSignal, linesUntil: (signal: AbortSignal) => Lines): Lines {
+    const eviction = new AbortController();
+    this.#open.hold(eviction, client);
+    try {
+      yield* linesUntil(AbortSignal.any([disconnected, eviction.signal]));
+    } finally {
+      this.#open.delete(eviction);
+    }
+  }
+}
+
+/**
+ * Subscribes to the feed, and yields its lines at the client's pace, until the feed ends the subscription or `signal`
+ * fires.
+ */
+async function* feedLines(
+  feed: Feed,
+  request: LinkRequest,
+  quietMs: number,
+  signal: AbortSignal,
+): AsyncGenerator<string | typeof QUIET> {
+  const queue: string[] = [];
+  const consumer = { isEnded: false, wake: (): void => undefined };
+  const end = (): void => {
+    consumer.isEnded = true;
+    consumer.wake();
+  };
+  const send = (line: string): void => {
+    queue.push(line);
+    consumer.wake();
+  };
+  const subscription = feed.open({ send, isFull: () => isFull(queue), end });
+  signal.addEventListener("abort", end, { once: true });
+  subscription.handle(request);
+  try {
+    while (!consumer.isEnded && !signal.aborted) {
+      if (queue.length === 0) {
+        // Sleep until a line arrives, the stream ends, or `quietMs` has passed.
+        let timer: NodeJS.Timeout | undefined;
+        await new Promise<void>((wake) => {
+          consumer.wake = wake;
+          timer = setTimeout(wake, quietMs);
+        });
+        clearTimeout(timer);
+      }
+      const line = queue.shift() ?? QUIET;
+      if (!consumer.isEnded) yield line;
+    }
+  } finally {
+    subscription.close();
+  }
+}
+
+function isFull(queue: readonly string[]): boolean {
+  if (queue.length >= WAITING_MAX.lines) return true;
+  return queue.reduce((chars, line) => chars + line.length, 0) >= WAITING_MAX.chars;
 }

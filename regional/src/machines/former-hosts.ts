@@ -1,15 +1,28 @@
 /**
  * Finds the machines that a former host left behind when a new host took over its worker name. If `iad-2` is replaced,
  * the former host's rows still say `iad-2`, but those machines are probably gone. Such machines are "waiting": they get
- * no traffic until the new host writes their rows again, or adopts the rows at an operator's request.
+ * no traffic until the new host writes their rows again, or adopts the rows at an operator's request. Otherwise, the
+ * region deletes the rows once it has automatically removed the former host.
  */
 import type { WorkerRow } from "@patina/database";
-import { adoptableAmong, awaitsAutoDeletion } from "./former-host-rows.js";
+import {
+  areAllRemoved,
+  areAutoRemoved,
+  holderAt,
+  type MachineRow,
+  type OutOfService,
+  previousHolder,
+} from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
-import { WaitingCache } from "./waiting-cache.js";
 import type { Workers } from "./workers.js";
 
-export interface WaitingMachine {
+/**
+ * How long a worker's waiting machines are cached. A former host writes nothing more, so new waiting rows appear only
+ * while this agent is catching up.
+ */
+const READ_AGAIN_MS = 30_000;
+
+interface WaitingMachine {
   /** The machine's id, as endpoint lists show it. */
   readonly id: string;
   /** The region has removed the machine's host after a long absence, and is going to delete the row. */
@@ -23,20 +36,45 @@ export class FormerHosts {
   readonly #workers: Workers;
   /** A machine without an `id` is identified by its address, which is in this column. */
   readonly #addressColumn: string;
-  readonly #cache = new WaitingCache<WaitingMachine>();
+  readonly #waitingByWorker = new Map<
+    string,
+    { readonly atMs: number; readonly machines: readonly WaitingMachine[] }
+  >();
+  /** The apps of each worker's waiting machines. A change in one of them may be the new host taking over a row. */
+  readonly #watchedAppsByWorker = new Map<string, ReadonlySet<string | undefined>>();
 
   constructor(daemon: Inputs, workers: Workers, addressColumn: string) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#addressColumn = addressColumn;
     daemon.onEvent((event) => {
-      if (event.kind === "changed") this.#cache.noteChangedRows(event.rows);
+      if (event.kind !== "changed") return;
+      for (const [worker, apps] of this.#watchedAppsByWorker)
+        if (event.rows.some(({ appBefore }) => apps.has(appBefore))) this.invalidate(worker);
     });
   }
 
   /** Invalidates the cache for a worker. Call it when the worker's hosts or administrative state have changed. */
   invalidate(worker: string): void {
-    this.#cache.forget(worker);
+    this.#waitingByWorker.delete(worker);
+    this.#watchedAppsByWorker.delete(worker);
+  }
+
+  /** Returns the waiting ones among `machines`, as in `{ former: { "iad-2": { "web-1": true } } }`, or `{}`. */
+  reasonsToAvoid(machines: readonly MachineRow[], workers: readonly string[]): Pick<OutOfService, "former"> {
+    // The set is built only on demand, because few workers have machines from a former host.
+    let responseIds: ReadonlySet<string> | undefined;
+    const isInResponse = (id: string): boolean => {
+      responseIds ??= new Set(machines.map((row) => String(row["id"] ?? row[this.#addressColumn])));
+      return responseIds.has(id);
+    };
+    const entries: [worker: string, ids: Record<string, true>][] = [];
+    for (const worker of workers) {
+      const allLeftBehind = this.leftBehindMachines(worker);
+      const found = allLeftBehind.filter(({ id }) => isInResponse(id));
+      if (found.length > 0) entries.push([worker, Object.fromEntries(found.map(({ id }) => [id, true as const]))]);
+    }
+    return entries.length === 0 ? {} : { former: Object.fromEntries(entries) };
   }
 
   /** Returns the machines that are waiting for the worker's new host. There are none while the whole worker is down. */
@@ -45,7 +83,9 @@ export class FormerHosts {
     const wasNameReused = this.#daemon.database.workers.nodesNamed(worker).length >= 2;
     if (!wasNameReused || this.#workers.down.has(worker)) return [];
     const nowMs = this.#daemon.now().monotonicMs;
-    return this.#cache.get(worker, nowMs) ?? this.#readAndCacheWaiting(worker, nowMs);
+    const cached = this.#waitingByWorker.get(worker);
+    if (cached !== undefined && nowMs - cached.atMs < READ_AGAIN_MS) return cached.machines;
+    return this.#readAndCacheWaiting(worker, nowMs);
   }
 
   #readAndCacheWaiting(worker: string, nowMs: number): WaitingMachine[] {
@@ -53,15 +93,29 @@ export class FormerHosts {
     const found = this.#machinesAmong(this.#rowsWithoutTraffic(worker));
     const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: awaitsAutoDeletion(database, worker, row) }));
     // While this agent is catching up, more of the former host's rows may arrive, so the result is not cached yet.
-    if (!replica.is("behind")) this.#cache.set(worker, machines, nowMs);
-    // If the new host rewrites a waiting machine's row, the machine's app changes, and the result must be read again.
-    if (found.length > 0) this.#cache.forgetWhenAppsChange(worker, new Set(found.map(({ app }) => app)));
+    if (!replica.is("behind")) this.#waitingByWorker.set(worker, { atMs: nowMs, machines });
+    if (found.length > 0) this.#watchedAppsByWorker.set(worker, new Set(found.map(({ app }) => app)));
     return machines;
   }
 
-  /** Returns the former hosts' rows that `workers resume --adopt` gives to the new host. */
+  /**
+   * Returns the former hosts' rows that `workers resume --adopt` gives to the new host. Suppose that hosts A, B and now
+   * C have had the worker's name.
+   */
   adoptable(worker: string): WorkerRow[] {
-    return adoptableAmong(this.#daemon.database, worker, this.#rowsWithoutTraffic(worker));
+    const { database } = this.#daemon;
+    const rows = this.#rowsWithoutTraffic(worker);
+    const hosts = database.workerRows.hosts(worker);
+    const previousHost = previousHolder(hosts)?.nodes ?? [];
+    const presentHost = holderAt(hosts, Infinity)?.nodes ?? []; // The last host that has taken the name.
+    return rows.filter((row) => {
+      // C's rows are its own already.
+      if (isFrom(row, presentHost)) return false;
+      // B's rows qualify even if B was removed automatically, because C may be the same server after a long re-imaging.
+      if (isFrom(row, previousHost)) return true;
+      // A's rows qualify unless they are about to be deleted.
+      return !awaitsAutoDeletion(database, worker, row);
+    });
   }
 
   /**
@@ -70,13 +124,13 @@ export class FormerHosts {
    */
   idsFromOtherHosts(): string[] {
     const { database } = this.#daemon;
-    const { node: ownNode, worker: ownName } = database.owners.self;
-    if (database.workers.nodesNamed(ownName).every((node) => node === ownNode)) return [];
-    const otherHostsRows = database.workerRows.of(ownName).filter(({ nodes: rowHost }) => !rowHost.includes(ownNode));
+    const { self } = database.owners;
+    if (database.workers.nodesNamed(self.worker).every((node) => node === self.node)) return [];
+    const otherHostsRows = database.workerRows.of(self.worker).filter(({ nodes }) => !nodes.includes(self.node));
     return this.#machinesAmong(otherHostsRows).map(({ id }) => id);
   }
 
-  /** Returns the worker's rows whose host gets no traffic. A row's `nodes` are all node ids that its host has had. */
+  /** Returns the worker's rows whose host gets no traffic. */
   #rowsWithoutTraffic(worker: string): WorkerRow[] {
     const workerRows = this.#daemon.database.workerRows.of(worker);
     return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
@@ -95,4 +149,16 @@ export class FormerHosts {
       return { id: String(values["id"] ?? values[this.#addressColumn]), app: String(values[appColumn]), row };
     });
   }
+}
+
+function isFrom(row: WorkerRow, hostNodes: readonly string[]): boolean {
+  return row.nodes.some((node) => hostNodes.includes(node));
+}
+
+/** Whether the row's host was removed automatically, and no other host that may run the machine is left. */
+function awaitsAutoDeletion(database: HostAgent["database"], worker: string, row: WorkerRow): boolean {
+  const orders = database.orders.of(worker);
+  if (!areAutoRemoved(orders, row.nodes)) return false;
+  // If iad-1 wrote a row for iad-2, the machine may be on any host that had been called iad-2 by then.
+  return areAllRemoved(orders, row.claimants);
 }

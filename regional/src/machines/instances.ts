@@ -4,10 +4,8 @@
  * order, each machine table is split into two groups, started and other rows, which are read in turn. Each page says
  * how many machines follow it, and has a token for the next page.
  */
-import { type SqlValue, valueToJson } from "@patina/base";
-import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { type Cursor, encodeCursor, GROUP_START, parseCursor } from "./page-token.js";
-import { estimateRowBytes } from "./row-size.js";
+import { AppError, sizeOfValue, type SqlValue, valueToJson } from "@patina/base";
+import { decodeKey, encodeKey, quoteName, type ReplicatedDatabase } from "@patina/database";
 
 export type Instance = Readonly<Record<string, unknown>>;
 
@@ -35,6 +33,15 @@ export interface Group {
   readonly where: string;
   readonly isStarted: boolean;
 }
+
+/** A page begins in this group, after the row with this key. Clients see a cursor as an opaque token. */
+interface Cursor {
+  readonly group: number;
+  readonly key: readonly SqlValue[];
+}
+
+/** The key of a cursor that points before its group's first row. */
+const GROUP_START: readonly SqlValue[] = [];
 
 /** How much more fits into a page. */
 interface PageRoom {
@@ -153,6 +160,24 @@ function countRemaining(database: ReplicatedDatabase, groups: readonly Group[], 
   }, 0);
 }
 
+function encodeCursor({ group, key }: Cursor): string {
+  return Buffer.from(encodeKey([BigInt(group), ...key])).toString("base64url");
+}
+
+/** Decodes a page token. Throws `bad-request` if it is invalid. */
+function parseCursor(token: string, groups: number): Cursor {
+  try {
+    const bytes = Buffer.from(token, "base64url");
+    const [group, ...key] = decodeKey(bytes, bytes.length);
+    if (typeof group === "bigint" && group >= 0n && group < BigInt(groups)) return { group: Number(group), key };
+  } catch {
+    // Reported below.
+  }
+  throw new AppError("bad-request", "after= is not a valid page token", {
+    hint: "Set ?after= to the `next` field of the previous page.",
+  });
+}
+
 /**
  * Yields all machines of an app in no particular order, in at least one page. It reads the keys only once, which is
  * cheaper than `listInstances`, where each page sorts and counts all remaining rows. A machine that is added between
@@ -185,4 +210,20 @@ export function instanceOf(columns: readonly string[], row: readonly SqlValue[])
 
 export function isStarted(row: Instance): boolean {
   return !(STATE in row) || row[STATE] === STARTED;
+}
+
+const VALUE_OVERHEAD_BYTES = 16;
+/** A blob counts eightfold, because it becomes an array of numbers. */
+const BLOB_FACTOR = 8;
+/** When estimating sizes, strings up to this length are not checked for characters that JSON has to escape. */
+const PLAIN_CHARS = 64;
+
+/** Estimates a row's size in memory or as JSON, whichever is larger, for the limits on pages and cached rows. */
+export function estimateRowBytes(values: readonly SqlValue[]): number {
+  return values.reduce<number>((sum, value) => sum + VALUE_OVERHEAD_BYTES + valueBytes(value), 0);
+}
+
+function valueBytes(value: SqlValue): number {
+  if (typeof value === "string" && value.length > PLAIN_CHARS) return JSON.stringify(value).length;
+  return value instanceof Uint8Array ? sizeOfValue(value) * BLOB_FACTOR : sizeOfValue(value);
 }

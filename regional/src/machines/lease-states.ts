@@ -1,7 +1,6 @@
 /**
- * Finds the machines that are unhealthy according to their registrar, the process that registers a worker's machines
- * and runs their health checks. Each registrar holds a lease, which is a replicated row. A machine is unhealthy if that
- * lease lists one of its checks as failing, or if the lease has expired ("lapsed").
+ * Finds the machines that are unhealthy according to their registrar: its lease lists one of their checks as failing,
+ * or has expired.
  */
 import {
   HOST_STATES,
@@ -46,11 +45,7 @@ export class LeaseStates {
     this.#workers = workers;
   }
 
-  /**
-   * Returns the unhealthy machines among `machines`:
-   * - `registrars` has the id prefixes of the machines whose lease has expired.
-   * - `checks` has the output of each failing health check, by machine id.
-   */
+  /** Returns the expired leases and failing checks that concern `machines`. */
   reasonsToAvoid(
     machines: readonly MachineRow[],
     workers: readonly string[],
@@ -76,7 +71,6 @@ export class LeaseStates {
     const cached = this.#leaseSummaries.get(worker);
     if (cached !== undefined) return cached;
     const leases = this.leasesOf(worker);
-    // A lease's `source` is its name, and its `report` is the registrar's status as JSON.
     const summary = {
       expiredPrefixes: leases.filter((it) => it.isLapsed).map((it) => rowPrefix(worker, it.source)),
       validPrefixes: leases.filter((it) => !it.isLapsed).map((it) => rowPrefix(worker, it.source)),
@@ -133,9 +127,9 @@ export class LeaseStates {
    * their reports serve only as a fallback.
    */
   #representsWorker(node: string, worker: string): boolean {
-    const { holdsName, writes: mayWrite } = HOST_STATES[this.#workers.stateOf(node)];
+    const { holdsName, writes } = HOST_STATES[this.#workers.stateOf(node)];
     // A host that may not write, such as a host that is still waiting for the name, never counts.
-    if (!mayWrite) return false;
+    if (!writes) return false;
     // Any other host that does not hold the name counts only while no agent with that name is reachable.
     return holdsName || this.#workers.reachableNodesOf(worker).length === 0;
   }

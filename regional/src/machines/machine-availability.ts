@@ -4,55 +4,54 @@
  * - The machine's worker is down.
  * - The worker is "excluded": taken out of service, for example by a drain.
  * - The worker is "unconfirmed": running, but this agent may lack its latest writes.
- * - The process that registered the machine (its registrar) reports a failed check, or has let its lease expire.
+ * - The machine's registrar reports a failed check, or has let its lease expire.
  * - The row comes from a former host with the same worker name.
  *
  * None of these reasons changes the row. Every response therefore calls `reasonsToAvoid`, and sends the result along
  * with the rows. Caches of responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
+import { ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import {
+  administrativeExclusion,
   areAutoRemoved,
-  type Exclusion,
   type DownWorkers,
+  type Exclusion,
   type MachineRow,
   NO_WORKER,
-  administrativeExclusion,
-  type OutOfService as ReasonsToAvoid,
+  type OutOfService,
   type Peer,
   type RegistrarState,
   type Unconfirmed,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import { workersAffectedBy } from "./affected-workers.js";
-import { ExcludedList } from "./excluded-list.js";
 import { FormerHosts } from "./former-hosts.js";
 import type { HostAgent } from "./host-agent.js";
 import { LeaseStates } from "./lease-states.js";
-import { findLeftBehind } from "./left-behind.js";
-import { reportOnWorkers } from "./worker-report.js";
 import type { Workers } from "./workers.js";
 
 export interface Unavailability {
   /** The workers that are down, under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
   readonly hosts: DownWorkers;
   /** Everything else that takes machines out of service, such as a drain. Absent if nothing does. */
-  readonly out?: ReasonsToAvoid;
+  readonly out?: OutOfService;
 }
 
 /** What listeners receive instead of a list of workers when any machine may be affected. */
 const ALL_WORKERS = undefined;
+/**
+ * The most excluded workers that are reported to routers. Only a host that is still running needs the report, and it
+ * will be among the most recently drained or removed.
+ */
+const EXCLUDED_MAX = 256;
 
 export class MachineAvailability {
-  /** If a new host takes over the name `iad-2`, this finds the old host's rows, whose machines are probably gone. */
   readonly formerHosts: FormerHosts;
-  readonly #addressColumn: string;
-  /** `database.orders` has each worker's administrative records: drains, shutdowns and removals. */
   readonly #database: HostAgent["database"];
   readonly #workers: Workers;
   readonly #leases: LeaseStates;
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
-  readonly #listForRouters: ExcludedList;
+  #cachedExcluded: readonly string[] | undefined;
   #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
 
   constructor(
@@ -61,13 +60,11 @@ export class MachineAvailability {
     addressColumn: string,
   ) {
     this.formerHosts = new FormerHosts(daemon, workers, addressColumn);
-    this.#addressColumn = addressColumn;
     this.#database = daemon.database;
     this.#workers = workers;
     this.#leases = new LeaseStates(daemon.database, workers);
-    this.#listForRouters = new ExcludedList(daemon.database, workers, this);
     workers.onChanged((changed) => {
-      this.#listForRouters.invalidate();
+      this.#cachedExcluded = undefined;
       for (const worker of changed) this.formerHosts.invalidate(worker);
       this.#notify(changed);
     });
@@ -78,15 +75,44 @@ export class MachineAvailability {
 
   /** `columns` are the columns that hold a machine's worker name. */
   reasonsToAvoid(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
-    // Find the machines' workers. `hosts` lists the workers that are down. `reasons` lists the excluded and unconfirmed
-    // workers, which `reportOnWorkers` looks up through the methods below.
-    const { workers, hosts, reasons } = reportOnWorkers(machines, columns, this.#workers.down, this);
-    // Rows that come from a former host with the same worker name.
-    const leftBehind = findLeftBehind(this.formerHosts, machines, workers, this.#addressColumn);
-    // Expired leases and failed checks. Kubernetes pods have no worker, so their leases are stored under `NO_WORKER`.
+    const { workers, hosts, reasons } = this.#reportOnWorkers(machines, columns);
+    const leftBehind = this.formerHosts.reasonsToAvoid(machines, workers);
+    // Kubernetes pods have no worker, so their leases are stored under `NO_WORKER`.
     const leaseFailures = this.#leases.reasonsToAvoid(machines, [...workers, NO_WORKER]);
-    const out: ReasonsToAvoid = Object.assign(reasons, leftBehind, leaseFailures);
+    const out: OutOfService = Object.assign(reasons, leftBehind, leaseFailures);
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
+  }
+
+  /** Finds the machines' workers, and reports those that are down, excluded or unconfirmed. */
+  #reportOnWorkers(
+    machines: readonly MachineRow[],
+    columns: readonly string[],
+  ): { workers: string[]; hosts: DownWorkers; reasons: OutOfService } {
+    const { isRegionDrained } = this;
+    const { down } = this.#workers;
+    const workersByColumn = new Map(columns.map((column) => [column, workerNamesIn(machines, column)]));
+    const workers = [...new Set([...workersByColumn.values()].flat())];
+    const exclusions = new Map(definedEntries(workers, (worker) => this.exclusionOf(worker)));
+
+    // Subscribers of earlier releases understand only `hosts`, so a drained worker is also reported there, as `left`.
+    const stateOf = (worker: string): "dead" | "left" | undefined => {
+      const absence = down.get(worker);
+      if (absence !== undefined) return absence.state;
+      return isRegionDrained || exclusions.has(worker) ? "left" : undefined;
+    };
+    const hosts = Object.fromEntries(
+      [...workersByColumn].map(([column, names]) => [column, Object.fromEntries(definedEntries(names, stateOf))]),
+    );
+
+    const reasons: { -readonly [Reason in keyof OutOfService]: OutOfService[Reason] } = {};
+    if (isRegionDrained) reasons.drained = true;
+    if (exclusions.size > 0) reasons.workers = Object.fromEntries(exclusions);
+    // Workers that have been unreachable for so long that their machines no longer count towards the region's capacity.
+    const departed = workers.filter((worker) => down.get(worker)?.isLongGone === true && !exclusions.has(worker));
+    if (departed.length > 0) reasons.departed = departed;
+    const unconfirmed = this.unconfirmed.size === 0 ? [] : definedEntries(workers, (it) => this.unconfirmed.get(it));
+    if (unconfirmed.length > 0) reasons.unconfirmed = Object.fromEntries(unconfirmed);
+    return { workers, hosts, reasons };
   }
 
   // Exclusions. If an app has no other machines, lookups fall back on those of an unreachable worker. Lookups never
@@ -118,9 +144,26 @@ export class MachineAvailability {
     return this.#database.orders.of(WHOLE_REGION).drain !== undefined;
   }
 
-  /** For routers: the most recently drained or removed workers, preceded by `WHOLE_REGION` if the region is drained. */
+  /**
+   * The workers that were drained, shut down or removed, newest first. `WHOLE_REGION` precedes them in a drained
+   * region. A worker that is cut off does not receive the order, and would keep sending traffic to its own machines.
+   * The region therefore sends this list to the routers, which pass it on to that worker.
+   */
   get excluded(): readonly string[] {
-    return this.#listForRouters.get();
+    this.#cachedExcluded ??= this.#listExcluded();
+    return this.#cachedExcluded;
+  }
+
+  #listExcluded(): string[] {
+    const excluded = this.#workers.names().filter((it) => this.requestedExclusionOf(it) !== undefined);
+    const newestFirst = excluded.map((worker) => ({ worker, atMs: this.#latestOrderMs(worker) }));
+    newestFirst.sort((a, b) => b.atMs - a.atMs);
+    const names = newestFirst.slice(0, EXCLUDED_MAX).map(({ worker }) => worker);
+    return this.isRegionDrained ? [WHOLE_REGION, ...names] : names;
+  }
+
+  #latestOrderMs(worker: string): number {
+    return Math.max(...Object.values(this.#database.orders.of(worker)).map((order) => order?.atMs ?? 0));
   }
 
   // The registrars' leases.
@@ -166,7 +209,8 @@ export class MachineAvailability {
   }
 
   #onChangedRows(rows: readonly ChangedRow[]): void {
-    this.#listForRouters.noteChangedRows(rows);
+    if (rows.some(({ table }) => table === ORDERS.table || table === WORKERS_TABLE_NAME))
+      this.#cachedExcluded = undefined;
     const changed = workersAffectedBy(rows, this.#database);
     if (changed.length === 0) return;
     for (const worker of changed) {
@@ -181,4 +225,39 @@ export class MachineAvailability {
   #notify(workers: readonly string[] | undefined): void {
     for (const listener of this.#listeners) listener(workers);
   }
+}
+
+function workerNamesIn(machines: readonly MachineRow[], column: string): string[] {
+  const names = new Set<string>();
+  for (const row of machines) {
+    const name = row[column];
+    if (typeof name === "string" && name !== "") names.add(name);
+  }
+  return [...names];
+}
+
+/** Pairs each key with its value, and omits the keys that have none. */
+function definedEntries<T>(keys: readonly string[], valueOf: (key: string) => T | undefined): (readonly [string, T])[] {
+  return keys.flatMap((key) => {
+    const value = valueOf(key);
+    return value === undefined ? [] : [[key, value] as const];
+  });
+}
+
+/** Finds the workers whose machines may have gained or lost traffic through a change to orders, leases or names. */
+function workersAffectedBy(rows: readonly ChangedRow[], database: HostAgent["database"]): string[] {
+  const leaseTable = database.registrars.table;
+  const ordersAndLeases = rows.filter(({ table }) => table === ORDERS.table || table === leaseTable);
+  const theirWorkers = ordersAndLeases.map(({ key: [worker] }) => String(worker));
+  return [...new Set([...theirWorkers, ...removedNamesBackInUse(rows, database)])];
+}
+
+/** Finds the removed workers whose names are in use again, as when a new host joins as `iad-2` after its removal. */
+function removedNamesBackInUse(rows: readonly ChangedRow[], database: HostAgent["database"]): string[] {
+  const nodes = rows.flatMap(({ table, key }) => (table === WORKERS_TABLE_NAME ? String(key[0]) : []));
+  if (nodes.length === 0) return [];
+  const workerNameByNode = database.workers.all();
+  return nodes
+    .flatMap((node) => workerNameByNode.get(node) ?? [])
+    .filter((it) => database.orders.of(it).removal !== undefined);
 }

@@ -5,21 +5,19 @@
  */
 import { appNameProblem, asAppError, type ChangedRow, type Now } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { truncateMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
+import { truncateMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppChangeKind, type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { MoveNoteDeadlines, movesOf } from "../moves/notes.js";
 import type { AppReader } from "./app-reader.js";
-import { LateWorkers } from "./late-workers.js";
-import { appsOn, workerColumns } from "./machines.js";
-import { OversizedApps } from "./oversized-apps.js";
-import { WorkerAddresses } from "./worker-addresses.js";
-import { RowCache } from "./row-cache.js";
-import { catchUpLagMs as replicaLagMs } from "./staleness.js";
 import type { MachineAvailability } from "./machine-availability.js";
+import { appsOn, workerColumns } from "./machines.js";
+import { RowCache } from "./row-cache.js";
+import { catchUpLagMs, LateWorkers } from "./staleness.js";
+import { WorkerAddresses } from "./worker-addresses.js";
 
-export interface RegionAppStatesInputs {
+interface RegionAppStatesInputs {
   readonly daemon: Pick<Daemon, "freshness" | "replica" | "members" | "onEvent" | "database">;
   readonly appReader: Pick<AppReader, "app">;
   readonly availability: Pick<MachineAvailability, "reasonsToAvoid" | "onChanged">;
@@ -33,20 +31,18 @@ export interface RegionAppStatesInputs {
 
 /** What listeners receive instead of an app's name when any app may have changed. */
 const ALL_APPS = undefined;
+/** The most apps that the finding `oversized-apps` lists by name. */
+const NAMED_MAX = 5;
+/** Oversized apps are rechecked only every 15 seconds, because reading them is slow. */
+const RECHECK_EVERY_TICKS = 15;
 
 export class RegionAppStates {
   readonly #inputs: RegionAppStatesInputs;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
-  /**
-   * The times at which the records of machines' moves between regions get too old. Apps then change without a write.
-   */
   readonly #moveDeadlines = new MoveNoteDeadlines();
-  /** The rows of the apps that have been read, within a memory budget. */
   readonly #rowCache: RowCache;
-  /** The running workers whose latest writes have not reached this agent. */
   readonly #lateWorkers: LateWorkers;
   readonly #workerAddresses: WorkerAddresses;
-  /** The apps that were too large to be read in full. They are recorded only for a health warning. */
   readonly #oversized = new OversizedApps();
   /**
    * Whether changes other than writes are announced. The first read sets this, because until then no listener has a
@@ -79,11 +75,10 @@ export class RegionAppStates {
   #read(app: string): AppReply<RegionPart> {
     const { daemon, appReader } = this.#inputs;
     const { database } = daemon;
-    const { name, generation } = database.cluster; // The generation rises with each restore of the region.
+    const { name, generation } = database.cluster;
     this.#startTrackingOnce();
     // `#tick` announces the app when one of its move records gets too old.
     this.#moveDeadlines.recordNextDeadline(database, app);
-    // The placement's `class` says whether the app is serving or on standby here. An unknown app has no placement.
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
       this.#oversized.forget(app);
@@ -96,23 +91,21 @@ export class RegionAppStates {
     return { app, part: { generation, class: placement.class, ...this.#readMachines(app) } };
   }
 
-  /** Reads the machines and the details about them, and records for the health warning whether they all fit. */
+  /** Reads the machines and the details about them, and records for the finding whether they all fit. */
   #readMachines(app: string): Omit<RegionPart, "generation" | "class"> {
     const { daemon, availability, rules } = this.#inputs;
     const { database } = daemon;
-    // To fit a large app into memory, the cache may drop long values from its rows (`isShortened`), or omit machines.
-    const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.currentRows(app);
-    // For example, a machine's worker may be down or drained.
-    const unavailable = availability.reasonsToAvoid(cachedMachines, workerColumns(database));
+    const cached = this.#rowCache.currentRows(app);
+    const unavailable = availability.reasonsToAvoid(cached.machines, workerColumns(database));
     // A reply has its own limit on the number of machines, which may omit further machines.
     const machines = truncateMachines(
-      { instances: cachedMachines, ...unavailable },
+      { instances: cached.machines, ...unavailable },
       defaultViewConfig.appMachinesMax,
       rules,
     );
-    const leftOut = uncachedCount + cachedMachines.length - machines.length;
+    const leftOut = cached.leftOut + cached.machines.length - machines.length;
     const moves = movesOf(database, app);
-    this.#oversized.record(app, leftOut, isShortened);
+    this.#oversized.record(app, leftOut, cached.isShortened);
     const hostAddresses = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
 
     return {
@@ -121,8 +114,8 @@ export class RegionAppStates {
       ...(hostAddresses !== undefined && { nodes: hostAddresses }),
       ...(Object.keys(moves).length > 0 && { moves }),
       ...(leftOut > 0 && { left_out: leftOut }),
-      ...(isShortened && { shortened: true as const }),
-      ...this.#ageFields(cachedMachines),
+      ...(cached.isShortened && { shortened: true as const }),
+      ...this.#ageFields(cached.machines),
     };
   }
 
@@ -134,7 +127,7 @@ export class RegionAppStates {
   #ageFields(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
     const { daemon, clock } = this.#inputs;
     this.#startTrackingOnce();
-    const behindMs = replicaLagMs(daemon, clock?.now);
+    const behindMs = catchUpLagMs(daemon, clock?.now);
     const late = this.#lateWorkers.of(machines, workerColumns(daemon.database), clock?.now);
     // If the whole replica is behind, omit `late_workers`, which would say that only those workers' rows are outdated.
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
@@ -147,7 +140,7 @@ export class RegionAppStates {
     return this.#inputs.daemon.replica;
   }
 
-  /** The text of the health warning `oversized-apps`, or undefined if all apps fit. */
+  /** The text of the finding `oversized-apps`, or undefined if all apps fit. */
   get oversizedAppsWarning(): string | undefined {
     return this.#oversized.findingText;
   }
@@ -217,12 +210,10 @@ export class RegionAppStates {
     if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
     for (const app of this.#moveDeadlines.takeDue()) this.#notify(app);
-    // Announce the shortened apps that may now fit into the memory budget, and the apps that no longer fit.
     for (const app of this.#rowCache.takeAppsToReread()) {
       this.#notify(app);
       this.#oversized.scheduleRecheck(app);
     }
-    // Now and then, oversized apps that may have changed are read again, only to keep the health warning current.
     this.#oversized.tick((app) => this.replyOf(app));
   }
 
@@ -239,5 +230,51 @@ export class RegionAppStates {
 
   #notify(app: string | undefined, kind?: AppChangeKind): void {
     for (const listener of this.#listeners) listener(app, kind);
+  }
+}
+
+/**
+ * Remembers the apps that were too large to be read in full, for the finding `oversized-apps`. An app that may fit by
+ * now is read again from time to time, so that the finding clears even if no client requests the app any more.
+ */
+class OversizedApps {
+  /** For each oversized app, a description of what its responses omit. */
+  readonly #omissions = new Map<string, string>();
+  readonly #toRecheck = new Set<string>();
+  #ticks = 0;
+
+  record(app: string, leftOut: number, isShortened: boolean): void {
+    if (leftOut > 0) this.#omissions.set(app, `${leftOut} machines are left out`);
+    else if (isShortened) this.#omissions.set(app, "its rows lack their long values");
+    else this.forget(app);
+  }
+
+  forget(app: string): void {
+    this.#omissions.delete(app);
+  }
+
+  noteChanged(apps: Iterable<string>): void {
+    if (this.#omissions.size === 0) return;
+    for (const app of apps) if (this.#omissions.has(app)) this.scheduleRecheck(app);
+  }
+
+  scheduleRecheck(app: string): void {
+    this.#toRecheck.add(app);
+  }
+
+  /** Call it every second. `readAgain` must report its outcome through `record` or `forget`. */
+  tick(readAgain: (app: string) => void): void {
+    this.#ticks++;
+    if (this.#ticks % RECHECK_EVERY_TICKS !== 0) return;
+    for (const app of this.#toRecheck) readAgain(app);
+    this.#toRecheck.clear();
+  }
+
+  get findingText(): string | undefined {
+    const named = [...this.#omissions].slice(0, NAMED_MAX).map(([app, omission]) => `${app} (${omission})`);
+    if (named.length === 0) return undefined;
+    const unnamedCount = this.#omissions.size - named.length;
+    const more = unnamedCount > 0 ? ` and ${unnamedCount} more` : "";
+    return `these apps are too large, so their answers are incomplete: ${named.join(", ")}${more}. Split them, or keep large values elsewhere`;
   }
 }

@@ -1,14 +1,14 @@
 /**
  * Computes upper bounds on how far out of date this agent's replica is. Responses report the result as their age, so
- * that clients can decide whether to trust them. `catchUpLagMs` covers an agent that has not caught up with its
- * peers, and `staleMsOf` covers a running agent that has stopped receiving changes.
+ * that clients can decide whether to trust them. `catchUpLagMs` covers an agent that has not caught up with its peers,
+ * `staleMsOf` a running agent that has stopped receiving changes, and `LateWorkers` the rows of single workers.
  */
-import { hlcToMs } from "@patina/base";
+import { hlcToMs, type Now } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
+import type { MachineRow } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 
-/** The parts of a daemon that the age depends on. */
-export interface AgeInputs extends Pick<Daemon, "replica"> {
+interface AgeInputs extends Pick<Daemon, "replica"> {
   readonly database: Pick<Daemon["database"], "highWater">;
 }
 
@@ -30,6 +30,60 @@ export function staleMsOf({ replica }: Pick<Daemon, "replica">, now = systemNow)
  * The time since a monotonic instant, or 0 without one. An instant always gives at least 1, because 0 means "up to
  * date".
  */
-export function msSince(atMs: number | undefined, now = systemNow): number {
+function msSince(atMs: number | undefined, now = systemNow): number {
   return atMs === undefined ? 0 : Math.max(1, Math.ceil(now().monotonicMs - atMs));
+}
+
+interface LateWorkersInputs extends Pick<Daemon, "freshness" | "members" | "replica"> {
+  readonly database: Pick<Daemon["database"], "workers">;
+}
+
+/**
+ * Tracks the workers that are running, but whose latest writes have not reached this agent. If iad-2's writes are 30 s
+ * late, lookups report that age for every app with a machine on iad-2.
+ */
+export class LateWorkers {
+  readonly #daemon: LateWorkersInputs;
+  /** For each late worker, the monotonic time up to which this agent has all its writes. */
+  #completeUntilMs: ReadonlyMap<string, number> = new Map();
+
+  constructor(daemon: LateWorkersInputs) {
+    this.#daemon = daemon;
+  }
+
+  /** Updates the set of late workers, and returns the workers whose entry has changed. Call it every second. */
+  refresh(): string[] {
+    const { freshness, database, replica } = this.#daemon;
+    // If the whole replica is stale, all apps already report its age. Returning the late workers would only make the
+    // caller read their apps again for nothing.
+    if (replica.is("stale")) return [];
+    if (freshness.late.size === 0 && this.#completeUntilMs.size === 0) return [];
+    // A dead worker's machines are not listed, so its missing writes must not increase the age of any list.
+    const nodesNotDead = new Set(
+      this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)),
+    );
+    const before = this.#completeUntilMs;
+    const late = new Map<string, number>();
+    for (const [node, atMs] of freshness.late) {
+      const worker = nodesNotDead.has(node) ? database.workers.all().get(node) : undefined;
+      if (worker !== undefined) late.set(worker, Math.min(atMs, late.get(worker) ?? Infinity));
+    }
+    this.#completeUntilMs = late;
+    return [...new Set([...before.keys(), ...late.keys()])].filter((it) => before.get(it) !== late.get(it));
+  }
+
+  /**
+   * Returns the late workers among those of `machines`, and the age of the most outdated worker's rows. `columns` are
+   * the columns that hold a worker name.
+   */
+  of(
+    machines: readonly MachineRow[],
+    columns: readonly string[],
+    now?: () => Now,
+  ): { workers: string[]; ageMs: number } {
+    const workers = [...this.#completeUntilMs.keys()]
+      .filter((worker) => machines.some((row) => columns.some((column) => String(row[column]) === worker)))
+      .sort();
+    return { workers, ageMs: Math.max(0, ...workers.map((worker) => msSince(this.#completeUntilMs.get(worker), now))) };
+  }
 }

@@ -2,9 +2,6 @@
  * A worker can be running while this agent lacks its latest writes: they are late, the worker has just returned, or its
  * connection is flapping. Its rows may then list machines that have already stopped. Such a worker is "unconfirmed",
  * and endpoint lists prefer the machines of other workers.
- *
- * This class gathers the facts about each peer, has `UnconfirmedWorkerDetector` evaluate them, and passes the result on
- * to lookups.
  */
 import { UnconfirmedWorkerDetector, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
@@ -27,11 +24,11 @@ export class UnconfirmedWorkers {
 
   /** Re-evaluates all workers. Call it every second, and whenever a worker goes down or returns. */
   refresh(): void {
-    const { freshness, database, nodeId, replica, log } = this.#daemon;
+    const { freshness, database, replica, log } = this.#daemon;
     const names = database.workers.all();
-    const peers = this.#daemon.members().flatMap(({ nodeId: node, state, boot }): Peer[] => {
-      const worker = node === nodeId ? undefined : names.get(node);
-      return worker === undefined ? [] : [{ node, worker, state, boot, isLate: freshness.late.has(node) }];
+    const peers = this.#daemon.members().flatMap(({ nodeId, state, boot }): Peer[] => {
+      const worker = nodeId === this.#daemon.nodeId ? undefined : names.get(nodeId);
+      return worker === undefined ? [] : [{ node: nodeId, worker, state, boot, isLate: freshness.late.has(nodeId) }];
     });
     const ownState = {
       worker: database.owners.self.worker,

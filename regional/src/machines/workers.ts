@@ -1,13 +1,16 @@
 /**
- * Tracks which of the region's workers are up, so that lookups can omit the machines of those that are down. A worker
- * is a name such as `iad-2`, which several hosts may use in succession. Each host's agent is a node with its own id.
+ * Tracks which of the region's workers are up, so that lookups can omit the machines of those that are down. Several
+ * hosts may use a worker's name in succession, so a worker can be up while one of its hosts is absent.
  *
  * `refresh` computes the hosts' states from gossip and the replicated records, and the rest of the class reads the
  * result. Gossip is not enough if this agent is "cut off", reaching less than half of its region, because the fault may
  * be its own. The agent then asks the routers which hosts have contacted them recently (a "roll call").
  */
 import { isDeepStrictEqual } from "node:util";
+import type { ChangedRow } from "@patina/base";
+import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import {
+  type Absence,
   type AgentSeen,
   HOST_STATES,
   type HostState,
@@ -16,33 +19,52 @@ import {
   WorkerHealth,
   type WorkersDown,
 } from "@patina/endpoints";
-import { type AgentFactsSource, gatherAgentFacts } from "./agent-facts.js";
-import type { HostAgent, SavedDownNodes, RouterReports } from "./host-agent.js";
-import { isDistinctHost, olderNodesOf } from "./older-hosts.js";
-import { RefreshSchedule } from "./refresh-schedule.js";
-import { RefreshScope } from "./refresh-scope.js";
-import { WorkerResults } from "./worker-results.js";
+import {
+  type AgentFactsSource,
+  type AgentSelection,
+  gatherAgentFacts,
+  isDistinctHost,
+  olderNodesOf,
+} from "./agent-facts.js";
+import type { HostAgent, RouterReports, SavedDownNodes } from "./host-agent.js";
 
 type Inputs = AgentFactsSource & Pick<HostAgent, "log" | "now" | "onEvent">;
 
 const LOGGED_MAX = 100;
+/**
+ * Up to this many members, each change triggers an immediate refresh. In a larger region many members change at once,
+ * so one refresh handles all changes within `GATHER_MS`.
+ */
+const IMMEDIATE_REFRESH_MEMBERS_MAX = 64;
+const GATHER_MS = 50;
+/** While a worker is unreachable, a refresh runs every this many ticks, to notice when the worker is long gone. */
+const AGEING_TICKS = 30;
+const NO_ABSENT_HOSTS = "";
 
 export class Workers {
   readonly #daemon: Inputs;
   readonly #routerReports: Pick<RouterReports, "recentlySeenAgents">;
-  /** Remembers across restarts which nodes are definitely down. */
   readonly #savedDownNodes: SavedDownNodes;
-  /** Decides each node's state from the facts about its agent. */
   readonly #health: WorkerHealth;
-  /** Selects the workers that a refresh covers. A region remembers all past workers, so unchanged ones are skipped. */
-  readonly #scope: RefreshScope;
-  /** Calls `refresh` soon after gossip or the records change, and while a state may time out. */
-  readonly #schedule: RefreshSchedule;
-  /** Keeps each worker's latest result, including those of the workers that a refresh skips. */
-  readonly #results: WorkerResults;
+  /**
+   * The names that the next refresh evaluates. A region remembers every host that it has ever had, so a refresh covers
+   * only the names that are in use or whose records have changed. For example, a worker that was evicted last year is
+   * evaluated once at startup, and is then skipped.
+   */
+  readonly #namesToEvaluate = new Set<string>();
+  /** Whether a node's gossip state or records have changed since the last refresh began. */
+  #hasChangedNodes = false;
+  readonly #down = new Map<string, Absence>();
+  /** Each worker's agents, as of the last refresh that included the worker. */
+  readonly #byWorker = new Map<string, { readonly agents: readonly AgentSeen[]; readonly wallMs: number }>();
+  /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
+  readonly #absentHostsByWorker = new Map<string, string>();
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #cutOffListeners = new Set<() => void>();
   #isReplaced = false;
+  #memberCount = 0;
+  #ticks = 0;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(
     daemon: Inputs,
@@ -53,46 +75,97 @@ export class Workers {
     this.#routerReports = routerReports;
     this.#savedDownNodes = savedDownNodes;
     this.#health = new WorkerHealth(savedDownNodes.read());
-    this.#scope = new RefreshScope(daemon);
-    this.#schedule = new RefreshSchedule(this.#scope, () => this.refresh());
-    this.#results = new WorkerResults(this.#scope, this);
   }
 
   start(): void {
-    this.#schedule.listenTo(this.#daemon);
-    this.#scope.includeAll();
+    this.#daemon.onEvent((event) => {
+      if (event.kind === "member") {
+        this.#noteChangedNode(event.member.nodeId);
+        this.#refreshSoon();
+      } else if (event.kind === "changed") {
+        for (const row of event.rows) this.#noteChangedRow(row);
+        // Only a change to worker names is urgent. Other changes to a node's records wait for the next `tick`.
+        if (event.rows.some(affectsWorkerNames)) this.#refreshSoon();
+      }
+    });
+    for (const worker of this.#daemon.database.workers.all().values()) this.#namesToEvaluate.add(worker);
     this.refresh();
   }
 
   /** Refreshes the states if something has changed or may have timed out. Call it every second. */
   tick(): void {
-    this.#schedule.tick(this.down, this.#health);
+    this.#ticks++;
+    const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(mayBecomeLongGone);
+    if (this.#hasChangedNodes || this.#health.mayChangeWithTime || isAgeCheckDue) this.refresh();
+  }
+
+  #noteChangedRow({ table, key }: ChangedRow): void {
+    if (table === MEMBERS_TABLE_NAME || table === WORKERS_TABLE_NAME) {
+      // In these two tables, the first part of each record's key is a node id.
+      const recordKey = String(key[0]);
+      const keyParts = recordKindOf(table, recordKey)?.key.partsIn(recordKey);
+      this.#noteChangedNode(keyParts?.[0] ?? "");
+    } else if (table === ORDERS.table) {
+      const [worker, orderKind] = key;
+      if (orderKind === "removal") this.#namesToEvaluate.add(String(worker));
+    }
+  }
+
+  #noteChangedNode(node: string): void {
+    this.#includeWorkerOf(node);
+    this.#hasChangedNodes = true;
+  }
+
+  #includeWorkerOf(node: string): void {
+    const worker = this.#daemon.database.workers.all().get(node);
+    if (worker !== undefined) this.#namesToEvaluate.add(worker);
+  }
+
+  #refreshSoon(): void {
+    if (this.#memberCount <= IMMEDIATE_REFRESH_MEMBERS_MAX) this.refresh();
+    else this.#timer ??= setTimeout(() => this.refresh(), GATHER_MS).unref();
   }
 
   /** Recomputes the hosts' states, and notifies the listeners of changes. */
   refresh(): void {
-    const { monotonicMs: nowMs, wallMs } = this.#daemon.now();
-    this.#schedule.cancelTimer();
+    const { monotonicMs, wallMs } = this.#daemon.now();
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
 
     // 1. Choose the workers to look at, and gather the facts about their agents.
-    const selection = this.#scope.beginRefresh();
+    const selection = this.#selectAgents();
     const { agents, isSelfReplaced, memberCount } = gatherAgentFacts(this.#daemon, selection, wallMs);
     this.#isReplaced = isSelfReplaced;
-    this.#schedule.memberCount = memberCount; // A large region batches its refreshes.
+    this.#memberCount = memberCount;
 
     // 2. Decide which workers are down.
     const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
-    const down = this.#findDownWorkers(agents, nowMs);
-    const changed = this.#results.store(selection.workers, agents, down, wallMs);
+    const down = this.#findDownWorkers(agents, monotonicMs);
+    const changed = this.#store(selection.workers, agents, down, wallMs);
 
     // 3. Report what has changed.
     if (changed.length > 0) {
       const workers = changed.slice(0, LOGGED_MAX);
-      this.#daemon.log.info({ workers, down: this.down.size }, "workers went down or returned");
+      this.#daemon.log.info({ workers, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
     if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
       for (const listener of this.#cutOffListeners) listener();
+  }
+
+  /** Adds the names that are in use, and returns what this refresh covers. */
+  #selectAgents(): AgentSelection {
+    const { database, nodeId } = this.#daemon;
+    this.#hasChangedNodes = false;
+    const roster = new Set([...database.members.roster(), nodeId]);
+    const formerNames = database.workers.formerNames();
+    for (const node of roster) this.#includeWorkerOf(node);
+    for (const { worker } of formerNames) this.#namesToEvaluate.add(worker);
+    // The loop over the roster misses this agent's name until this node has recorded it. If an earlier host's node is
+    // recorded under that name, evaluate the name anyway.
+    const ownWorker = database.owners.self.worker;
+    if (database.workers.nodesNamed(ownWorker).length > 0) this.#namesToEvaluate.add(ownWorker);
+    return { roster, workers: this.#namesToEvaluate, formerNames };
   }
 
   /** Returns the workers that are down. Also saves the nodes that are definitely down, if that list has changed. */
@@ -105,6 +178,43 @@ export class Workers {
     return down;
   }
 
+  /**
+   * Stores the results for the refreshed `workers`, and returns those whose state has changed, so that only their apps
+   * have to be read again.
+   */
+  #store(workers: Iterable<string>, allAgents: readonly AgentSeen[], down: WorkersDown, wallMs: number): string[] {
+    const changed: string[] = [];
+    for (const [worker, agents] of groupByWorker(workers, allAgents)) {
+      if (agents.length === 0) this.#byWorker.delete(worker);
+      else this.#byWorker.set(worker, { agents, wallMs });
+
+      const whyDown = down.get(worker);
+      const isDownAndEvicted = whyDown !== undefined && agents.every(({ isEnlisted }) => !isEnlisted);
+      if (agents.length === 0 || isDownAndEvicted) this.#namesToEvaluate.delete(worker);
+
+      const hasChanged = this.#storeIfChanged(worker, whyDown, this.#describeAbsentHosts(agents));
+      if (hasChanged) changed.push(worker);
+    }
+    return changed;
+  }
+
+  #describeAbsentHosts(agents: readonly AgentSeen[]): string {
+    return agents
+      .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))
+      .sort()
+      .join();
+  }
+
+  #storeIfChanged(worker: string, whyDown: Absence | undefined, absentHosts: string): boolean {
+    const hasSameAbsentHosts = absentHosts === (this.#absentHostsByWorker.get(worker) ?? NO_ABSENT_HOSTS);
+    if (hasSameAbsentHosts && isDeepStrictEqual(this.#down.get(worker), whyDown)) return false;
+    if (absentHosts === NO_ABSENT_HOSTS) this.#absentHostsByWorker.delete(worker);
+    else this.#absentHostsByWorker.set(worker, absentHosts);
+    if (whyDown === undefined) this.#down.delete(worker);
+    else this.#down.set(worker, whyDown);
+    return true;
+  }
+
   /** Calls the listener with the workers that went down or returned. */
   onChanged(listener: (workers: readonly string[]) => void): void {
     this.#listeners.add(listener);
@@ -113,12 +223,12 @@ export class Workers {
   // Queries about any worker or node.
 
   get down(): WorkersDown {
-    return this.#results.down;
+    return this.#down;
   }
 
   /** The worker names with at least one host that is not up. The worker itself may still be up on another host. */
   get withAbsentHosts(): Iterable<string> {
-    return this.#results.withAbsentHosts;
+    return this.#absentHostsByWorker.keys();
   }
 
   /** Returns when this agent lost contact with the node, or undefined if the node is not absent. */
@@ -145,12 +255,20 @@ export class Workers {
 
   /** Every name that an agent has or had. */
   names(): string[] {
-    return this.#results.names();
+    return [...this.#byWorker.keys()];
   }
 
   /** The agents that have or had this worker's name. */
   agentsOf(worker: string): readonly AgentSeen[] {
-    return this.#results.agentsOf(worker, this.#daemon);
+    const snapshot = this.#byWorker.get(worker);
+    if (snapshot === undefined) return [];
+    const { agents, wallMs } = snapshot;
+    return agents.map((agent) => {
+      const { departure } = agent;
+      if (departure === undefined) return agent;
+      // The departure's age was computed at the last refresh, so add the time since then.
+      return { ...agent, departure: { ...departure, agoMs: departure.agoMs + this.#daemon.now().wallMs - wallMs } };
+    });
   }
 
   /** The nodes that have this worker's name now. */
@@ -181,7 +299,6 @@ export class Workers {
     return this.#health.nameHolderAmong(this.olderNodes);
   }
 
-  /** Whether this host differs from the earlier hosts with its worker name, rather than being one with a new disk. */
   get isDistinct(): boolean {
     return isDistinctHost(this.#daemon);
   }
@@ -200,4 +317,31 @@ export class Workers {
   onCutOffChanged(listener: () => void): void {
     this.#cutOffListeners.add(listener);
   }
+}
+
+/**
+ * Whether the worker has yet to become "long gone", which a merely unreachable worker does after an hour. A worker with
+ * an `exclusion`, such as an eviction, is not merely unreachable.
+ */
+function mayBecomeLongGone({ exclusion, isLongGone }: Absence): boolean {
+  return exclusion === undefined && isLongGone === undefined;
+}
+
+/**
+ * Whether a changed row affects which agent represents a worker, or for how long. Such a row records a node's worker
+ * name, a removal, a transfer to another region, or a `tenure` (when a host got its name).
+ */
+function affectsWorkerNames({ table, key }: ChangedRow): boolean {
+  if (table === WORKERS_TABLE_NAME) return true;
+  if (table !== ORDERS.table) return false;
+  const orderKind = String(key[1]);
+  const { removal, transfer, tenure } = ORDER_RECORDS;
+  return [removal, transfer, tenure].some((record) => record.key.partsIn(orderKind) !== undefined);
+}
+
+/** Lists the agents of each of these workers. A worker without agents gets an empty list. */
+function groupByWorker(workers: Iterable<string>, agents: readonly AgentSeen[]): Map<string, AgentSeen[]> {
+  const byWorker = new Map([...workers].map((worker): [string, AgentSeen[]] => [worker, []]));
+  for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
+  return byWorker;
 }

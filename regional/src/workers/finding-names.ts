@@ -1,4 +1,4 @@
-/** Shortens the lists of names in the texts of findings (health warnings), which could otherwise be very long. */
+/** Shortens the lists of names in the texts of findings, which could otherwise be very long. */
 
 export const NAMED_MAX = 5;
 

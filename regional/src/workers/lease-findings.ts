@@ -1,12 +1,6 @@
 /**
- * Defines the findings (health warnings) about leases. A process that writes machine rows renews a lease to show that
- * it is still running. A lease has a name (`source`), and covers the rows whose ids begin with its `rowPrefix`. There
- * are three kinds of lease:
- * - a host lease, from the registrar (`patina register`) of one host;
- * - a Kubernetes lease, from the registrar of a Kubernetes cluster;
- * - a scheduler lease, from a user's own scheduler.
- *
- * Each `describe…` function returns a finding's text, or undefined if all is well.
+ * Defines the findings about the leases of hosts' registrars, of Kubernetes registrars, and of users' schedulers. Each
+ * `describe…` function returns a finding's text, or undefined if all is well.
  */
 import {
   isSchedulerLease,
@@ -52,14 +46,13 @@ function describeHostLeases({ database }: HostAgent, availability: MachineAvaila
   return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
 }
 
-/** Returns the names of this worker's leases of one kind that have expired (`isLapsed`), and still cover rows. */
+/** Returns the names of this worker's leases of one kind that have expired, and still cover rows. */
 function expiredLeasesWithRows(
   database: HostAgent["database"],
   availability: MachineAvailability,
   isOfKind: (source: string) => boolean,
 ): string[] {
   const { worker } = database.owners.self;
-  // `workersHavingMachines` returns `[worker]` if the worker has a row with the lease's prefix, and otherwise `[]`.
   return availability
     .leasesOf(worker)
     .flatMap(({ source, isLapsed }) => (isLapsed && isOfKind(source) ? source : []))
@@ -76,7 +69,6 @@ function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lif
     if (isLapsed || workers.reachableNodesOf(holder).length === 0) return lifeCycle.isCoordinator;
     return holder === database.owners.self.worker;
   };
-  // A lease is overdue once its renewals stop. That covers both its grace period and the time after it has expired.
   const renewedPrefixes = leases.flatMap((it) => (isLeaseOverdue(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   // Leases can overlap, as with `k8s/prod/` for a cluster and `k8s/prod/web/` for one namespace. An overdue lease
   // matters only if it has a row that no renewed lease covers.

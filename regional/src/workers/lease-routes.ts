@@ -1,7 +1,6 @@
 /**
- * The routes with which registrars and users' schedulers renew and release their leases. A lease shows that its holder
- * is still keeping its machine rows up to date; when it expires, those machines count as unhealthy. A lease's name is
- * called its `source`. This file validates the requests, and `OwnRegistrars` holds the leases.
+ * The routes with which registrars and users' schedulers renew and release their leases. This file validates the
+ * requests, and `OwnRegistrars` holds the leases.
  */
 import { admittedRequestOf, bodyOf, type EventsPort, serve } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -53,7 +52,6 @@ function sourceOf(c: Context, self: string): string {
       hint: "Use the address of that worker's own agent, and not one that several agents share.",
     });
   }
-  // The lease may belong to a scheduler, to a worker's registrar, or to a Kubernetes registrar.
   if (isSchedulerLease(source) || WORKER_SOURCES.includes(source) || clusterOfSource(source) !== undefined)
     return source;
   if (/^k8s(:|$)/.test(source)) {

@@ -2,23 +2,24 @@
  * Carries out an operator's commands on workers: drain, resume, remove and adopt. Each command is recorded as an
  * "order", a replicated row of administrative state in `_patina_orders`, which any agent of the region can write.
  *
- * A worker is a name, which can outlive its host. If the server `w1` is replaced, the worker `w1` has a former and a
- * current host, each with its own node ids. The operator can then remove the former host's machine rows, or have the
- * current host adopt them.
+ * If the server `w1` is replaced, the worker `w1` has a former and a current host, each with its own node ids. The
+ * operator can then remove the former host's machine rows, or have the current host adopt them.
  */
-import { AppError, coordinatorOf, type RowWrite } from "@patina/base";
-import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
+import { AppError, asAppError, coordinatorOf, ERRORS, type RowWrite } from "@patina/base";
 import { deletionOf, type WorkerRow } from "@patina/database";
+import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import { workersHavingMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
+import { workersHavingMachines } from "./worker-rows.js";
 import { splitIntoBatches, writeRows } from "./write-rows.js";
-import { Adoption } from "./adoption.js";
 
 /** The removal time of a worker that has never been removed as a whole. */
 const NEVER_REMOVED_MS = 0;
+/** An adoption order expires after this time, because by then the rows may no longer be those that the operator saw. */
+const ADOPTION_MS_MAX = 3_600_000;
+const ADOPTED_AT_ONCE_MAX = 500;
 
 interface Removal {
   readonly nodes: readonly string[];
@@ -36,28 +37,18 @@ export interface Removed {
   readonly rows: number;
 }
 
-/** Returns the latest node id of the name's holder: the host that took the name over last, or else the oldest host. */
-function latestHolderNode(hosts: Parameters<typeof holderAt>[0]): string | undefined {
-  return holderAt(hosts, Infinity)?.nodes.at(-1);
-}
-
 export class LifeCycle {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
   readonly #availability: MachineAvailability;
-  readonly #adoption: Adoption;
+  #isAdopting = false;
 
   constructor(daemon: HostAgent, workers: Workers, availability: MachineAvailability) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#availability = availability;
-    this.#adoption = new Adoption(daemon, workers, availability);
   }
 
-  /**
-   * Whether this agent does the region-wide tasks. The coordinator is the running agent with the lowest id, provided
-   * that this agent has caught up, and reaches at least half of its region.
-   */
   get isCoordinator(): boolean {
     const { nodeId, replica } = this.#daemon;
     const isFirst = coordinatorOf(nodeId, this.#daemon.members()) === nodeId;
@@ -124,18 +115,67 @@ export class LifeCycle {
     }
     const hosts = this.#daemon.database.workerRows.hosts(worker);
     // If no host is running, the order waits until the host that last had the name returns.
-    const adoptingNode = runningNode ?? latestHolderNode(hosts);
+    const adoptingNode = runningNode ?? holderAt(hosts, Infinity)?.nodes.at(-1);
     const hasFormerHosts = hosts.length > 1;
     if (adoptingNode === undefined || !hasFormerHosts) return undefined;
     await this.setAdminState(worker, `adoption/${adoptingNode}`, undefined);
-    // The rows can be adopted only once the host has "taken over", which means that no former host gets traffic.
-    const canAdoptNow = runningNode !== undefined && this.#adoption.hasTakenOver(worker, adoptingNode);
+    const canAdoptNow = runningNode !== undefined && this.#hasTakenOver(worker, adoptingNode);
     return canAdoptNow ? adoptingNode : undefined;
   }
 
-  /** Carries out an adoption order that is addressed to this host. Call it every second. */
+  /**
+   * Carries out an adoption order that is addressed to this host, and then clears it, which tells the requesting agent
+   * that the adoption has finished. Call it every second.
+   */
   tick(): void {
-    this.#adoption.tick(async (worker, kind) => this.clearAdminState(worker, [kind]));
+    const { database, nodeId, replica, log } = this.#daemon;
+    const { worker } = database.owners.self;
+    const kind = `adoption/${nodeId}` as const;
+    const order = database.orders.of(worker)[kind];
+    if (order === undefined) return;
+    if (!replica.may("update-records") || this.#isAdopting) return;
+    const isInTime = Math.abs(this.#daemon.now().wallMs - order.atMs) < ADOPTION_MS_MAX;
+    // A valid order waits until this host has taken over. An expired one is cleared without adopting anything.
+    if (isInTime && !this.#hasTakenOver(worker, nodeId)) return;
+    this.#isAdopting = true;
+    void this.#adoptRows(isInTime ? this.#availability.formerHosts.adoptable(worker) : [])
+      .then(async () => this.clearAdminState(worker, [kind]))
+      .catch((err: unknown) => log.debug({ err }, "cannot adopt the machines of former hosts yet"))
+      .finally(() => (this.#isAdopting = false));
+  }
+
+  /**
+   * Whether `node` holds the worker name, and no former host still gets traffic. Before that, an adoption would find no
+   * rows to adopt.
+   */
+  #hasTakenOver(worker: string, node: string): boolean {
+    const hosts = this.#daemon.database.workerRows.hosts(worker);
+    const latestHolder = holderAt(hosts, Infinity);
+    if (latestHolder?.nodes.includes(node) !== true) return false;
+    const otherNodes = hosts.flatMap((host) => (host === latestHolder ? [] : host.nodes));
+    return !otherNodes.some((other) => this.#workers.getsTraffic(other));
+  }
+
+  /**
+   * Rewrites the rows as this host's own, in batches. A rejected batch is split in half, so that neither its size nor
+   * one bad row blocks the other rows. `status` continues to report a row that could not be adopted.
+   */
+  async #adoptRows(rows: readonly WorkerRow[]): Promise<void> {
+    const { database, log } = this.#daemon;
+    if (rows.length <= ADOPTED_AT_ONCE_MAX) {
+      try {
+        return await writeRows(
+          this.#daemon,
+          rows.flatMap((row) => database.workerRows.buildTakeoverWrite(row) ?? []),
+        );
+      } catch (err) {
+        // The agent is at fault rather than the rows, so splitting the batch would not help.
+        if (ERRORS[asAppError(err).code].http >= 500) throw err;
+        if (rows.length === 1) return log.warn({ err, table: rows[0]?.table }, "cannot adopt a row of a former host");
+      }
+    }
+    const batchSize = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
+    for (let at = 0; at < rows.length; at += batchSize) await this.#adoptRows(rows.slice(at, at + batchSize));
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
@@ -152,7 +192,6 @@ export class LifeCycle {
       atMs: this.#daemon.now().wallMs,
       extraWrites: [
         ...this.#cancellations(worker, ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")]),
-        // These writes delete the leases of the worker's `patina register` processes.
         ...database.registrars.of(worker).map(({ source }) => database.registrars.buildDeletion(worker, source)),
       ],
     });
@@ -186,7 +225,6 @@ export class LifeCycle {
   /** Records the removal, evicts the nodes, and deletes the rows. */
   async #writeRemoval(worker: string, { nodes, rows, atMs, extraWrites = [] }: Removal): Promise<Removed> {
     const { orders, members } = this.#daemon.database;
-    // `eviction`, `deletionOf` and `buildWrite` only build row writes. Nothing is committed before `writeRows`.
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
     const [firstDeletions = [], ...laterBatches] = splitIntoBatches(rows.map(deletionOf));
     const allRemovedNodes = new Set([...removedNodes(orders.of(worker)), ...nodes]);

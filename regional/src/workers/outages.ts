@@ -1,7 +1,6 @@
 /**
- * Keeps a record of when each worker's outage began and ended. `recordOutages` writes that record, and this file tells
- * it which workers are down, and since when. Only one agent, the region's coordinator, supplies that list, so that each
- * outage is recorded once.
+ * Tells the record of outages which workers are down, and since when. Only the coordinator supplies that list, so that
+ * each outage is recorded once.
  */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";

@@ -56,7 +56,6 @@ export class OwnRemovalHandler {
   async #revertOrCompleteRemoval(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
-    // An "order" is a replicated administrative record about a worker.
     const writesToCancel = (order: `clearing/${string}` | `absence/${string}`) => [
       database.orders.buildCancellation(worker, order, this.#daemon.now().wallMs),
     ];
@@ -106,7 +105,6 @@ export class OwnRemovalHandler {
       const next = database.droppedRows.nextRewrites(RESCUES_AT_ONCE_MAX);
       const failures = await Promise.all(next.rewrites.map(async (rewrite) => this.#rewriteRow(rewrite)));
       const done = next.rewrites.filter((_, at) => failures[at] === undefined);
-      // Discard the local copies (`kept`) of the rows that need no retry.
       database.droppedRows.discardCopies(done.map(({ kept }) => kept));
       rewrittenCount += done.length;
       failure ??= failures.find((it) => it !== undefined);

@@ -1,12 +1,9 @@
 /**
  * The HTTP routes behind `patina workers` and `patina region drain`. The routes list, drain, resume and remove workers.
  * They also drain and resume the whole region, and set its limit for automatic removal.
- *
- * `LifeCycle` stores each change as an "order", a replicated record about a worker or `WHOLE_REGION`. `events` logs
- * each change together with the client that requested it.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { bodyOf, admittedRequestOf as clientOf, serve } from "@patina/api";
+import { bodyOf, admittedRequestOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -50,14 +47,19 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   /** Runs `work` on the worker that the URL names, logs the event `action`, and returns the worker's new state. */
   const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
     const worker = requestedWorker(c);
-    await events.runAndRecord(clientOf(c), { action, subject: worker }, async () => work(worker));
+    await events.runAndRecord(admittedRequestOf(c), { action, subject: worker }, async () => work(worker));
     return workerState(parts, worker);
   };
   /** Runs a removal as `change` would, and adds the number of deleted rows to the event and the response. */
   const remove = async (c: Context, subjectPrefix: string, work: (worker: string) => Promise<Removed>) => {
     const worker = requestedWorker(c);
     const operation = { action: "remove", subject: subjectPrefix + worker };
-    const removed = await events.runAndRecord(clientOf(c), operation, async () => work(worker), deletedRowsText);
+    const removed = await events.runAndRecord(
+      admittedRequestOf(c),
+      operation,
+      async () => work(worker),
+      deletedRowsText,
+    );
     return { ...removed, ...workerState(parts, worker) };
   };
 
@@ -68,7 +70,6 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     return { ...workerState(parts, worker), ...borrowedDrain(parts, worker), ...apps };
   });
   serve(app, API.drainWorker, async (c) => drain(c, parts, requestedWorker(c), "drain", workerState));
-  // This announces a move to another region, so that the worker's machines stay listed after its agent has stopped.
   serve(app, API.awaitTransfer, async (c) =>
     change(c, "transfer", async (worker) => lifeCycle.announceTransfer(worker)),
   );
@@ -101,7 +102,7 @@ function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void
     if (ownName.writeRefusalError !== undefined) throw ownName.writeRefusalError;
     const wasDrained = database.orders.of(self).shutdown !== undefined;
     await lifeCycle.clearAdminState(self, ["shutdown"]);
-    if (wasDrained) await events.recordDone(clientOf(c), { action: "boot", subject: self });
+    if (wasDrained) await events.recordDone(admittedRequestOf(c), { action: "boot", subject: self });
     return workerState(parts, self);
   });
 }
@@ -140,13 +141,15 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {
     const operation = { action: "resume", subject: eventSubject(parts, WHOLE_REGION) };
-    await events.runAndRecord(clientOf(c), operation, async () => lifeCycle.clearAdminState(WHOLE_REGION, ["drain"]));
+    await events.runAndRecord(admittedRequestOf(c), operation, async () =>
+      lifeCycle.clearAdminState(WHOLE_REGION, ["drain"]),
+    );
     return regionState(parts);
   });
   serve(app, API.setAutoRemove, async (c) => {
     const { after_seconds: seconds } = await bodyOf(c, API.setAutoRemove);
     const operation = { action: "auto-remove", subject: seconds === null ? "never" : `after ${seconds} s` };
-    await events.runAndRecord(clientOf(c), operation, async () =>
+    await events.runAndRecord(admittedRequestOf(c), operation, async () =>
       seconds === null
         ? lifeCycle.clearAdminState(WHOLE_REGION, ["auto-remove"])
         : lifeCycle.setAdminState(WHOLE_REGION, "auto-remove", seconds),
@@ -173,7 +176,7 @@ async function drain<State>(
   // A command that waits for a drain repeats its request.
   const isIdempotent = daemon.database.orders.of(worker)[kind] !== undefined;
   const operation = { action: kind, subject: eventSubject(parts, worker), isIdempotent };
-  await daemon.events.runAndRecord(clientOf(c), operation, async () =>
+  await daemon.events.runAndRecord(admittedRequestOf(c), operation, async () =>
     workers.lifeCycle.setAdminState(worker, kind, stoppingNode),
   );
   const isRegion = worker === WHOLE_REGION;

@@ -5,8 +5,7 @@
  */
 import type { HostAgent, SavedDownNodes, RouterReports } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
-import { watchWorkerFindings } from "./findings.js";
-import { watchOwnHostFindings } from "./own-host-findings.js";
+import { watchOwnHostFindings, watchWorkerFindings } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnName } from "./own-name.js";
 import { OwnRemovalHandler } from "./own-return.js";
@@ -17,28 +16,18 @@ import { Workers } from "../machines/workers.js";
 
 export interface WorkerOptions {
   readonly addressColumn: string;
-  /** What the routers see of this region: which agents are running, and whether it is partitioned. */
   readonly routerReports: RouterReports;
-  /** Remembers across restarts which nodes are down. */
   readonly silent: SavedDownNodes;
 }
 
 export class WorkerTracking {
-  /** Tracks which workers are up. */
   readonly workers: Workers;
-  /** Collects the reasons why machines should not get traffic. */
   readonly availability: MachineAvailability;
-  /** Drains, resumes and removes workers. */
   readonly lifeCycle: LifeCycle;
-  /** Holds the leases that are renewed at this agent. */
   readonly registrars: OwnRegistrars;
-  /** Claims this agent's worker name. */
   readonly ownName: OwnName;
-  /** Flags the workers whose latest changes may be missing here. */
   readonly #unconfirmed: UnconfirmedWorkers;
-  /** Handles a removal of this host that the region decided while the host was away. */
   readonly #ownReturn: OwnRemovalHandler;
-  /** Removes other hosts that stay away for too long. */
   readonly #autoRemoval: AutoRemoval;
 
   constructor(daemon: HostAgent, { addressColumn, routerReports, silent }: WorkerOptions) {

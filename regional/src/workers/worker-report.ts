@@ -1,7 +1,7 @@
 /**
  * Serves the report behind the dashboard's page for one worker. The report lists the hosts that have had the worker's
- * name, the agent's health warnings ("findings"), and the machines with their health. Any agent of the region can build
- * the report, but has to fetch the findings, version and uptime from the worker's own agent.
+ * name, the agent's findings, and the machines with their health. Any agent of the region can build the report, but has
+ * to fetch the findings, version and uptime from the worker's own agent.
  */
 import { PatinaClient, serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -11,7 +11,6 @@ import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
 import { workerColumns } from "../machines/machines.js";
 import type { Workers } from "../machines/workers.js";
-import { listHosts } from "./report-hosts.js";
 import type { WorkerTracking } from "./worker-parts.js";
 import { machinesOn } from "./worker-rows.js";
 
@@ -24,35 +23,66 @@ interface Parts {
 }
 
 const MACHINES_MAX = 500;
+/** The list of hosts is limited, because a name that an autoscaling group reuses can have had very many. */
+const HOSTS_MAX = 10;
 const TIMEOUT_MS = 1000;
 
 export function addWorkerReportRoute(app: Hono, parts: Parts): void {
   serve(app, API.getWorkerReport, async (c) => {
     const worker = c.req.param("name");
-    const { lifeCycle, workers: workerStates } = parts.workers;
+    const { lifeCycle, workers } = parts.workers;
     lifeCycle.assertKnown(worker);
-    const { name: region } = parts.daemon.database.cluster;
-    const hostsAndFindings = await describeAgent(parts.daemon, workerStates, worker);
+    const region = parts.daemon.database.cluster.name;
+    const hostsAndFindings = await describeAgent(parts.daemon, workers, worker);
     return { region, worker, ...hostsAndFindings, ...machinesOf(parts, worker) };
   });
 }
 
-/** Returns the worker's hosts, together with the status that the worker's running agent reports. */
+/**
+ * Returns the worker's hosts, together with the status that the worker's running agent reports. The running host comes
+ * first, followed by those that went away most recently.
+ */
 async function describeAgent(
   daemon: Daemon,
-  workerStates: Workers,
+  workers: Workers,
   worker: string,
 ): Promise<Pick<Report, "hosts" | "reasons" | "findings">> {
   const apiByNode = new Map(daemon.members().map(({ nodeId, meta }) => [nodeId, meta.api]));
   apiByNode.set(daemon.nodeId, daemon.apiUrl);
-  const [runningNode] = workerStates.reachableNodesOf(worker);
+  const [runningNode] = workers.reachableNodesOf(worker);
   const { readiness, upMs } = await fetchAgentStatus(runningNode && apiByNode.get(runningNode));
-  const running = { node: runningNode, upMs, version: readiness?.version };
+  const nowMs = daemon.now().monotonicMs;
+  const describe = (node: string, timeInStateMs: number | undefined, version?: string) => ({
+    node,
+    state: workers.stateOf(node),
+    forMs: timeInStateMs === undefined ? null : Math.round(timeInStateMs),
+    api: apiByNode.get(node) ?? null,
+    version: version ?? null,
+  });
+  const agents = workers.agentsOf(worker).filter(({ isFormerName }) => isFormerName !== true);
+  const running = agents
+    .filter(({ node }) => node === runningNode)
+    .map(({ node }) => describe(node, upMs, readiness?.version));
+  const others = agents
+    .filter(({ node }) => node !== runningNode)
+    .map(({ node, departure }) => describe(node, absenceMs(workers.absenceOf(node)?.sinceMs, departure?.agoMs, nowMs)))
+    .sort((a, b) => (a.forMs ?? Number.MAX_VALUE) - (b.forMs ?? Number.MAX_VALUE));
   return {
-    hosts: listHosts(workerStates, worker, { running, apiByNode, nowMs: daemon.now().monotonicMs }),
-    reasons: readiness?.reasons ?? [], // Why the agent is not ready.
+    hosts: [...running, ...others].slice(0, HOSTS_MAX),
+    reasons: readiness?.reasons ?? [],
     findings: reportedIn(readiness ?? {}).map(({ name, severity, text }) => ({ name, severity, text })),
   };
+}
+
+/** The longer of the absence that this agent has observed and the recorded one. Undefined if neither is known. */
+function absenceMs(
+  observedSinceMs: number | undefined,
+  recordedMs: number | undefined,
+  nowMs: number,
+): number | undefined {
+  const observedMs = observedSinceMs === undefined ? undefined : nowMs - observedSinceMs;
+  const known = [observedMs, recordedMs].filter((ms): ms is number => ms !== undefined && ms >= 0);
+  return known.length === 0 ? undefined : Math.max(...known);
 }
 
 /** Fetches an agent's readiness and uptime. Each is undefined if there is no agent to ask, or if the request fails. */
@@ -70,20 +100,18 @@ async function fetchAgentStatus(api: string | undefined) {
 }
 
 function machinesOf(
-  { daemon: { database }, workers, endpointRules: rules }: Parts,
+  { daemon: { database }, workers, endpointRules }: Parts,
   worker: string,
 ): Pick<Report, "machines" | "leftOut"> {
   const { found, leftOut } = machinesOn(database, worker, MACHINES_MAX);
   const instances = found.map(({ row }) => row);
-  // A machine's health also depends on whether its worker is down (`hosts`), and on reasons such as a drain (`out`).
-  const { hosts, out: outOfService } = workers.availability.reasonsToAvoid(instances, workerColumns(database));
+  const unavailable = workers.availability.reasonsToAvoid(instances, workerColumns(database));
   // The type requires a region's name, but `healthOfRow` does not read it.
-  const healthContext = { region: "", instances, hosts, ...(outOfService && { out: outOfService }) };
+  const healthContext = { region: "", instances, ...unavailable };
   const machines = found.map(({ app, row }) => {
-    const address = row[rules.addressColumn];
-    // `standing` is `passing`, the cause of a failure, or `idle` for a machine that is not meant to serve.
-    const standing = healthOfRow(healthContext, row, rules) ?? "idle";
-    return { id: machineIdOf(row, rules), app, address: typeof address === "string" ? address : "", standing };
+    const address = row[endpointRules.addressColumn];
+    const standing = healthOfRow(healthContext, row, endpointRules) ?? "idle";
+    return { id: machineIdOf(row, endpointRules), app, address: typeof address === "string" ? address : "", standing };
   });
   return { machines, leftOut };
 }

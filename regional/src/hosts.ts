@@ -8,4 +8,4 @@ export { RegionAppStates } from "./machines/region-parts.js";
 export { staleMsOf } from "./machines/staleness.js";
 export { StandaloneDecision } from "./routers/standalone-decision.js";
 export { SCHEMA_FILES } from "./tier.js";
-export { WorkerTracking } from "./workers/worker-parts.js";
+export { WorkerTracking } from "./workers/worker-tracking.js";

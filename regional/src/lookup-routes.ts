@@ -17,7 +17,7 @@ import { PlacementFinder } from "./placement/placement.js";
 import { parseToken, type WriteWaiter } from "./placement/read-your-writes.js";
 import type { WorkerView } from "./placement/worker-view.js";
 import type { Routers } from "./routers/routers.js";
-import type { WorkerTracking } from "./workers/worker-parts.js";
+import type { WorkerTracking } from "./workers/worker-tracking.js";
 
 const WAIT_DEFAULT_MS = 1000;
 

@@ -20,7 +20,7 @@ import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { recordWorkerOutages } from "./workers/outages.js";
 import { serveUnhealthyApps } from "./workers/health-census.js";
-import { WorkerTracking } from "./workers/worker-parts.js";
+import { WorkerTracking } from "./workers/worker-tracking.js";
 import { workerState } from "./workers/state-responses.js";
 
 type Config = ReturnType<typeof regionalConfigSchema.parse>;
@@ -94,7 +94,7 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
   const workerTracking = new WorkerTracking(daemon, {
     addressColumn: config.endpoints.address_column,
     routerReports: peerFinder,
-    silent: openDownNodesFile(daemon), // Remembers across restarts which nodes are down.
+    savedDownNodes: openDownNodesFile(daemon),
   });
   return { peerFinder, publisher, workerTracking };
 }

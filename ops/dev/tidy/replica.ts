@@ -14,7 +14,7 @@ const SIGNALS: readonly (readonly [signal: RegExp, readers?: RegExp])[] = [
   // They skip a write that would fail, or explain why it did.
   [/\.refusesWrites$/, /\/(database-upkeep|own-registrars|lease-findings)\.ts$/],
   // One supplies the signal, and the other times the outage.
-  [/workers\.cutOffSinceMs$/, /\/(worker-parts|worker-view)\.ts$/],
+  [/workers\.cutOffSinceMs$/, /\/(worker-tracking|worker-view)\.ts$/],
   // One saves the signal, and the other names the later process.
   [/agent\.(isJoining|supersededBy)$/, /\/(newcomer|local-writes)\.ts$/],
 ];

@@ -9,7 +9,7 @@ import { joinNames, NAMED_MAX } from "./finding-names.js";
 import { watchLeaseFindings } from "./lease-findings.js";
 import type { LifeCycle } from "./life-cycle.js";
 import { type OwnName, RENAME, REPLACED } from "./own-name.js";
-import type { OwnRemovalHandler } from "./own-return.js";
+import type { OwnRemovalHandler } from "./own-removal.js";
 import { workersHavingMachines } from "./worker-rows.js";
 
 /** Within this time, a host that drained itself for a shutdown should have stopped, or have rebooted and resumed. */

@@ -31,7 +31,7 @@ import { scanInstances } from "../machines/instances.js";
 import { appsOn, workerColumns } from "../machines/machines.js";
 import { joinNames } from "./finding-names.js";
 import { HealthTally } from "./health-tally.js";
-import type { WorkerTracking } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-tracking.js";
 
 /**
  * A router waits two seconds for the response. This timeout leaves enough of that for this agent to count for itself.

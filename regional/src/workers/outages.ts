@@ -5,7 +5,7 @@
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";
 import type { Workers } from "../machines/workers.js";
-import type { WorkerTracking } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-tracking.js";
 
 export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: WorkerTracking): void {
   const isUp = (worker: string): boolean => !workers.down.has(worker) && workers.reachableNodesOf(worker).length > 0;

@@ -20,7 +20,7 @@ import { type DrainProgress, untilDrained } from "./drain-wait.js";
 import { addLeaseRoutes } from "./lease-routes.js";
 import type { Removed } from "./life-cycle.js";
 import { regionState, workerList, type WorkerState, workerState } from "./state-responses.js";
-import type { WorkerTracking } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-tracking.js";
 
 const ADOPTED_WITHIN_MS = 5000;
 const POLL_EVERY_MS = 50;

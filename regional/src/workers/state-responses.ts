@@ -2,7 +2,7 @@
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { WHOLE_REGION } from "@patina/endpoints";
-import type { WorkerTracking } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-tracking.js";
 import { machineCounts } from "./worker-rows.js";
 
 interface StateSources {

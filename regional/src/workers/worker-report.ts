@@ -11,7 +11,7 @@ import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
 import { workerColumns } from "../machines/machines.js";
 import type { Workers } from "../machines/workers.js";
-import type { WorkerTracking } from "./worker-parts.js";
+import type { WorkerTracking } from "./worker-tracking.js";
 import { machinesOn } from "./worker-rows.js";
 
 type Report = GivenAnswer<typeof API.getWorkerReport>;

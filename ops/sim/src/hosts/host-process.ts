@@ -116,8 +116,8 @@ export class HostProcess implements HostAgent {
     this.agent = new SingleThread({ cluster, self, seeds, remembered, database, config, rng: rng.fork() });
     const isInMinority = (): boolean => this.#isInMinority();
     this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.agent, database, isInMinority }));
-    const silent = { read: () => disk.silent, save: (nodes: readonly string[]) => void (disk.silent = nodes) };
-    this.parts = new WorkerTracking(this, { addressColumn: "address", routerReports: witness, silent });
+    const savedDownNodes = { read: () => disk.silent, save: (nodes: readonly string[]) => void (disk.silent = nodes) };
+    this.parts = new WorkerTracking(this, { addressColumn: "address", routerReports: witness, savedDownNodes });
   }
 
   get isContested(): boolean {

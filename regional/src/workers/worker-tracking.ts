@@ -8,7 +8,7 @@ import { AutoRemoval } from "./auto-removal.js";
 import { watchOwnHostFindings, watchWorkerFindings } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnName } from "./own-name.js";
-import { OwnRemovalHandler } from "./own-return.js";
+import { OwnRemovalHandler } from "./own-removal.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
 import { MachineAvailability } from "../machines/machine-availability.js";
@@ -17,7 +17,7 @@ import { Workers } from "../machines/workers.js";
 export interface WorkerOptions {
   readonly addressColumn: string;
   readonly routerReports: RouterReports;
-  readonly silent: SavedDownNodes;
+  readonly savedDownNodes: SavedDownNodes;
 }
 
 export class WorkerTracking {
@@ -27,11 +27,11 @@ export class WorkerTracking {
   readonly registrars: OwnRegistrars;
   readonly ownName: OwnName;
   readonly #unconfirmed: UnconfirmedWorkers;
-  readonly #ownReturn: OwnRemovalHandler;
+  readonly #ownRemoval: OwnRemovalHandler;
   readonly #autoRemoval: AutoRemoval;
 
-  constructor(daemon: HostAgent, { addressColumn, routerReports, silent }: WorkerOptions) {
-    this.workers = new Workers(daemon, routerReports, silent);
+  constructor(daemon: HostAgent, { addressColumn, routerReports, savedDownNodes }: WorkerOptions) {
+    this.workers = new Workers(daemon, routerReports, savedDownNodes);
     daemon.watchMinority(() => this.workers.cutOffSinceMs !== undefined);
     // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
     // before any endpoint list shows its possibly outdated rows. It never runs before `#unconfirmed` is assigned.
@@ -44,7 +44,7 @@ export class WorkerTracking {
       isCoordinator: () => this.lifeCycle.isCoordinator,
     });
     this.ownName = new OwnName(daemon, this.workers);
-    this.#ownReturn = new OwnRemovalHandler(daemon);
+    this.#ownRemoval = new OwnRemovalHandler(daemon);
     this.#autoRemoval = new AutoRemoval(daemon, this.workers, routerReports);
     // The claim to the name waits for this agent to catch up, and for older hosts of that name to go. These listeners
     // retry it without waiting for the next second.
@@ -54,7 +54,7 @@ export class WorkerTracking {
     });
     daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
-    watchOwnHostFindings(daemon, this.availability, this.ownName, this.#ownReturn);
+    watchOwnHostFindings(daemon, this.availability, this.ownName, this.#ownRemoval);
     watchWorkerFindings(daemon, this.workers, this.availability, this.lifeCycle);
   }
 
@@ -83,7 +83,7 @@ export class WorkerTracking {
     this.#unconfirmed.refresh();
     this.#tickLeases();
     this.ownName.tick();
-    this.#ownReturn.tick();
+    this.#ownRemoval.tick();
     this.lifeCycle.tick();
     this.#autoRemoval.tick(() => this.lifeCycle.isCoordinator);
   }

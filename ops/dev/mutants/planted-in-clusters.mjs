@@ -90,7 +90,7 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: a member waits for a lost clone whose enlistment only it has",
-    file: `${AGENT}/replica/lost-versions.ts`,
+    file: `${AGENT}/replica/lost-writer-repair.ts`,
     from: " || version === this.#unsupplied.get(origin)",
     to: "",
     test: SEEDS,
@@ -139,7 +139,7 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: a want has more spans than a peer's decoder accepts",
-    file: `${AGENT}/replica/version-requests.ts`,
+    file: `${AGENT}/replica/reconciliation.ts`,
     from: ".takeSpans(spansMax);",
     to: ".takeSpans(Infinity);",
     test: `${AGENT}/replica/reconciliation.test.ts`,

@@ -1,7 +1,5 @@
 /**
- * Handles the `repairing` frame, in which members tell each other about dependencies. Each database (an origin) numbers
- * its transactions with versions. Suppose that version 5 wrote a row, and version 9 overwrote it. A peer that rebuilds
- * version 5 from its current rows omits that row, so the receiver depends on version 9 to get it.
+ * Handles the `repairing` frame, in which members tell each other about dependencies (see `VersionsPort.dependencies`).
  *
  * The frame lists the highest needed version of each origin, and has two uses:
  *

@@ -1,8 +1,8 @@
 /**
  * Delays received changes that are "early": their timestamps are more than `aheadMaxMs` ahead of this node's clock.
  * Applying such a change would advance this node's hybrid logical clock, so one fast clock would drag all others along.
- * The changes themselves stay in the inbox until they are due. This class tracks which writers (origins) are blocked,
- * sets the timer, and raises an alarm if a clock is far ahead.
+ * The changes themselves stay in the inbox until they are due. This class tracks which origins are blocked, sets the
+ * timer, and raises an alarm if a clock is far ahead.
  */
 import { type Change, type Hlc, hlcFromMs, hlcToMs, type Now, type OriginId } from "@patina/base";
 import type { AgentConfig } from "../config.js";

@@ -10,13 +10,13 @@
  * There is no leader, so every member runs this code. A member may itself be the one that is cut off, so it records a
  * death or an eviction only if it has heard from a majority.
  */
-import { hlcToMs, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
+import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { Absences } from "./absences.js";
-import { departureToRecord } from "./departure-rule.js";
-import { hasHeardMajoritySince, isOurTurn, type RollCall, takeRollCall } from "./roll-call.js";
+import type { DatabasePort, Departure } from "../ports.js";
+
+/** How many sync intervals a member gets to record a missing node, before the member with the next id may do so. */
+const ROUNDS_PER_TURN = 2;
 
 /** What this member sees of the others. */
 export interface MembersSeen {
@@ -33,12 +33,24 @@ export interface MembersSeen {
   readonly isStale?: boolean;
 }
 
+/** The member table, compared with the live members. */
+interface Attendance {
+  readonly self: NodeId;
+  /** The members that count towards a majority. */
+  readonly voters: readonly NodeId[];
+  readonly isSmallCluster: boolean;
+  readonly down: ReadonlySet<NodeId>;
+  /** The members that are down, plus, in a small cluster only, those that are suspected or disconnected. */
+  readonly downOrSuspected: ReadonlySet<NodeId>;
+  /** How many responding members have a lower id than this one, and so get their turn to write a record first. */
+  readonly lowerIdCount: number;
+}
+
 /** The facts that one call of `collectDueWrites` uses for every absent node. */
 interface Round {
   readonly seen: MembersSeen;
   readonly now: Now;
-  /** The member table compared with the live members: who is absent, and who counts towards a majority. */
-  readonly rollCall: RollCall;
+  readonly attendance: Attendance;
   /** False just after startup, when this member may not yet have heard from every live node. */
   readonly hasMetAllMembers: boolean;
 }
@@ -46,59 +58,84 @@ interface Round {
 export class Eviction {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Times how long each member has been absent, and how long it has been down. */
-  readonly #absences: Absences;
+  readonly #absentSince = new Map<NodeId, number>();
+  /** The nodes whose departure has been recorded during their current absence, even if the record is gone now. */
+  readonly #recorded = new Set<NodeId>();
+  readonly #downSince = new Map<NodeId, number>();
+  /**
+   * How long each node had been down when this agent last stopped. A node that was down for 20 hours continues from 20
+   * hours, because agents that restart every day would otherwise never evict anyone.
+   */
+  readonly #downAtLastStopMs: Map<NodeId, number>;
   /** When `collectDueWrites` was first called, on the monotonic clock. */
   #begunMs: number | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
     this.#database = database;
     this.#config = config;
-    this.#absences = new Absences(downAtLastStopMs);
+    this.#downAtLastStopMs = new Map(downAtLastStopMs);
   }
 
   /** Returns the departures and evictions that this member should write now. It is called about once a second. */
   collectDueWrites(seen: MembersSeen, now: Now): RowWrite[] {
-    const rollCall = takeRollCall(this.#database, this.#config, seen);
-    this.#absences.updateDown(rollCall.down, seen.heardOf.keys(), now);
-    this.#absences.updateAbsent(rollCall.downOrSuspected, now);
+    const attendance = takeAttendance(this.#database, this.#config, seen);
+    this.#updateDown(attendance.down, seen.heardOf.keys(), now);
+    this.#updateAbsent(attendance.downOrSuspected, now);
     this.#begunMs ??= now.monotonicMs;
     const uptimeMs = now.monotonicMs - this.#begunMs;
-    const round = { seen, now, rollCall, hasMetAllMembers: uptimeMs >= this.#timeToMeetAllMembersMs };
-    return [...this.#absences.absentSince].flatMap(([node, sinceMs]) => this.#dueRecord(node, sinceMs, round) ?? []);
+    const round = { seen, now, attendance, hasMetAllMembers: uptimeMs >= this.#timeToMeetAllMembersMs };
+    return [...this.#absentSince].flatMap(([node, sinceMs]) => this.#dueRecord(node, sinceMs, round) ?? []);
   }
 
-  get #timeToMeetAllMembersMs(): number {
-    return Math.min(this.#config.evictAfterMs, this.#config.evictSettleMs);
+  /** Remembers which absences have a record, so that none is recorded twice. Call it after committing the writes. */
+  noteWritten(): void {
+    for (const node of this.#absentSince.keys())
+      if (this.#database.members.departure(node) !== undefined) this.#recorded.add(node);
+  }
+
+  /** Starts timing the nodes that have gone down, and forgets the nodes that no longer are down. */
+  #updateDown(down: ReadonlySet<NodeId>, live: Iterable<NodeId>, { monotonicMs }: Now): void {
+    // `live` covers a node that was down at this agent's last stop and is back, so that its saved downtime is cleared.
+    for (const node of [...live, ...this.#downSince.keys()]) {
+      if (down.has(node)) continue;
+      this.#downSince.delete(node);
+      this.#downAtLastStopMs.delete(node);
+    }
+    for (const node of down) {
+      if (this.#downSince.has(node)) continue;
+      const carriedOverMs = this.#downAtLastStopMs.get(node) ?? 0;
+      this.#downSince.set(node, monotonicMs - carriedOverMs);
+    }
+  }
+
+  #updateAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
+    for (const node of this.#absentSince.keys()) {
+      if (absent.has(node)) continue;
+      this.#absentSince.delete(node);
+      this.#recorded.delete(node);
+    }
+    for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, monotonicMs);
+  }
+
+  /** Returns how long this member has seen the node as down. Undefined if it is up, or is not in the member table. */
+  goneForMs(node: NodeId, { monotonicMs }: Now): number | undefined {
+    const sinceMs = this.#downSince.get(node);
+    return sinceMs === undefined ? this.#downAtLastStopMs.get(node) : monotonicMs - sinceMs;
   }
 
   /** Returns the eviction or departure that this member should write for one absent node, if any. */
   #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
-    const { seen, now, rollCall } = round;
-    // Normally the responding member with the lowest id writes the record. But if that member has only just joined, it
-    // may not know the absent node. In a small cluster, the others therefore get a turn too, a few seconds apart.
-    if (!isOurTurn(rollCall, now.monotonicMs - absentSinceMs, this.#config)) return undefined;
+    const { seen, now, attendance } = round;
+    if (!isOurTurn(attendance, now.monotonicMs - absentSinceMs, this.#config)) return undefined;
     const mayBeDownOnlyFromHere = !seen.heardOf.has(node) && !seen.isConfirmedDown(node);
     if (mayBeDownOnlyFromHere) return undefined;
 
     const { members } = this.#database;
-    // Count only the members heard from since the node went absent. If a network partition has cut off the node, it may
-    // also have cut off members that still look live.
-    const hasMajority = hasHeardMajoritySince(absentSinceMs, rollCall, seen.heardOf);
-    const hasLowestId = rollCall.lowerIdCount === 0;
+    const hasMajority = hasHeardMajoritySince(absentSinceMs, attendance, seen);
+    const hasLowestId = attendance.lowerIdCount === 0;
     if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return members.eviction(node);
 
-    // No eviction is due, but a departure may be: `left` if the node announced its shutdown, or else `dead`.
-    const departure = departureToRecord(
-      {
-        currentRecord: members.departure(node)?.how,
-        wasRecordedBefore: this.#absences.recorded.has(node),
-        state: seen.stateOf(node),
-        isSuspected: () => seen.isSuspectOrDisconnected(node),
-        hadTimeToBeHeard: () => this.#hadTimeToBeHeard(node, round),
-      },
-      { hasMajority, isSmall: rollCall.isSmallCluster, mayBePartitioned: seen.isStale === true },
-    );
+    const departure = this.#dueDeparture(node, hasMajority, round);
     return departure === undefined ? undefined : members.departing(node, departure);
   }
 
@@ -112,20 +149,83 @@ export class Eviction {
     return Math.max(downtimeMs, departureAgeMs) > this.#config.evictAfterMs;
   }
 
+  /** Returns `left` if the node stopped cleanly, `dead` if it failed, or undefined if nothing is to be written now. */
+  #dueDeparture(node: NodeId, hasMajority: boolean, round: Round): Departure | undefined {
+    const currentRecord = this.#database.members.departure(node)?.how;
+    const hasLeft = round.seen.stateOf(node) === "left";
+    // A node that stops cleanly may first be recorded as dead, if its connections close before its leave message
+    // arrives.
+    if (hasLeft && currentRecord === "dead") return "left";
+    if (currentRecord !== undefined) return undefined;
+    // The earlier record is gone, so the node has removed it, and must be running out of this member's reach. The node
+    // would only remove a second record too.
+    if (this.#recorded.has(node)) return undefined;
+    // A node that announced its own departure is recorded without a majority.
+    if (hasLeft) return "left";
+    return hasMajority && this.#countsAsDead(node, round) ? "dead" : undefined;
+  }
+
+  #countsAsDead(node: NodeId, round: Round): boolean {
+    const { seen, attendance } = round;
+    // In a large cluster, an agent has only second-hand news of most members, so it waits (ten minutes by default).
+    if (!attendance.isSmallCluster) return this.#hadTimeToBeHeard(node, round);
+    // `hasMajority` can be out of date: a partition may have begun just after this member heard from the others.
+    if (seen.isStale === true) return false;
+    // Mere suspicion is enough, because a running node simply removes a mistaken record. Waiting is riskier: if hosts
+    // are replaced quickly, the unrecorded old hosts could outnumber the running ones, leaving no majority to record
+    // them.
+    return seen.stateOf(node) === "dead" || seen.isSuspectOrDisconnected(node) || this.#hadTimeToBeHeard(node, round);
+  }
+
   /** Whether this member would have heard from the node by now, if the node were running. */
   #hadTimeToBeHeard(node: NodeId, { hasMetAllMembers, now }: Round): boolean {
     const downtimeMs = this.goneForMs(node, now);
     return hasMetAllMembers && downtimeMs !== undefined && downtimeMs >= this.#timeToMeetAllMembersMs;
   }
 
-  /** Returns how long this member has seen the node as down. Undefined if it is up, or is not in the member table. */
-  goneForMs(node: NodeId, now: Now): number | undefined {
-    return this.#absences.downForMs(node, now);
+  get #timeToMeetAllMembersMs(): number {
+    return Math.min(this.#config.evictAfterMs, this.#config.evictSettleMs);
   }
+}
 
-  /** Remembers which absences have a record, so that none is recorded twice. Call it after committing the writes. */
-  noteWritten(): void {
-    for (const node of this.#absences.absentSince.keys())
-      if (this.#database.members.departure(node) !== undefined) this.#absences.recorded.add(node);
-  }
+function takeAttendance({ members, origin }: DatabasePort, config: AgentConfig, seen: MembersSeen): Attendance {
+  const self = originNode(origin);
+  const { heardOf, isSuspectOrDisconnected, returned = [] } = seen;
+  const voters = [...new Set([...members.voters(), ...returned])];
+  const others = members.roster().filter((node) => node !== self);
+  const isSmallCluster = voters.length <= config.gossip.directMembersMax;
+  const isDown = (node: NodeId): boolean => !heardOf.has(node);
+  // A large cluster ignores suspicions. Suppose that a network partition has just begun. This member soon suspects its
+  // direct peers on the other side, but knows the other members there only through gossip, so they still look alive.
+  // Even on the smaller side, it would count a majority, and record the suspects as dead.
+  const isDownOrSuspected = (node: NodeId): boolean =>
+    isDown(node) || (isSmallCluster && isSuspectOrDisconnected(node));
+  return {
+    self,
+    voters,
+    isSmallCluster,
+    down: new Set(others.filter(isDown)),
+    downOrSuspected: new Set(others.filter(isDownOrSuspected)),
+    lowerIdCount: [...heardOf.keys()].filter((node) => node < self && !isDownOrSuspected(node)).length,
+  };
+}
+
+/**
+ * Whether it is this member's turn to record a missing node. The member with the lowest id goes first. If that member
+ * has only just joined, it may not know the node. In a small cluster, the others therefore follow in the order of their
+ * ids: the second after two sync intervals, the third after four, and so on.
+ */
+function isOurTurn(attendance: Attendance, missingForMs: number, config: AgentConfig): boolean {
+  if (attendance.lowerIdCount === 0) return true;
+  const waitMs = attendance.lowerIdCount * ROUNDS_PER_TURN * config.gossip.syncIntervalMaxMs;
+  return attendance.isSmallCluster && missingForMs >= waitMs;
+}
+
+/**
+ * Whether most voters have been heard from since `sinceMs`, when a node went missing. Earlier contact proves nothing,
+ * because a partition that cut off the node may also have cut off members that still look alive.
+ */
+function hasHeardMajoritySince(sinceMs: number, { voters, self }: Attendance, { heardOf }: MembersSeen): boolean {
+  const votersHeardSince = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
+  return votersHeardSince.length > voters.length / 2;
 }

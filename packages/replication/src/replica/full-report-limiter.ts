@@ -1,6 +1,6 @@
 /**
- * Lets this member request a full report from only one peer at a time. A full report lists a peer's versions
- * (transactions) of every writer. Peers normally send short reports, which cover only the recently active writers.
+ * Lets this member request a full report from only one peer at a time. A full report lists a peer's versions of every
+ * writer. Peers normally send short reports, which cover only the recently active writers.
  *
  * A member that joins or returns is behind on the other writers too, so it would ask every peer for a full report. A
  * hundred full reports would block it for seconds. Instead:

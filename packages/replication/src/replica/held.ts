@@ -1,18 +1,17 @@
 /**
- * Small queries about the versions (numbered transactions) that the database holds. A held version is not always
- * applied: if its rows were rejected, it is in quarantine. The database may also have dependencies, which are versions
- * that it needs because a peer omitted rows that those versions had overwritten.
+ * Small queries about the versions that the database holds. A held version is not always applied: if its rows were
+ * rejected, it is in quarantine.
  */
 import {
   type Change,
   heldVersions,
-  holds,
-  withVersions,
   type Holding,
   type Holdings,
+  holds,
   holdsUpTo,
   NO_HOLDING,
   type OriginId,
+  withVersions,
 } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
 
@@ -38,7 +37,7 @@ export function isApplied(database: DatabasePort, { origin, version }: Change): 
   return holds(database.held.get(origin), version) && !database.quarantinedIn(origin).has(version);
 }
 
-/** Lists each origin (writer) that has a missing dependency, with the latest version that is needed. */
+/** Lists each origin that has a missing dependency, with the latest version that is needed. */
 export function missingDependencies(database: DatabasePort): (readonly [OriginId, number])[] {
   if (database.isComplete) return [];
   return [...database.dependencies()].filter(

@@ -24,9 +24,9 @@ function incomplete(enlisted: number[], reachable = enlisted.filter((n) => n !==
   expect(next(0)).toBeUndefined();
   /** Merges a peer that holds `head` versions and depends on `needs`. Returns how the repair ended, if it did. */
   const merge = (n: number, head: number, needs: number, more: [string, number][] = []) => {
-    const first = { holdings: upTo(head), dependencies: new Map([[LOST, needs], ...more]) };
+    const senderAtStart = { holdings: upTo(head), dependencies: new Map([[LOST, needs], ...more]) };
     repair.onMerged(
-      { peer: idOf(n), reason: "lost-writer", first, hasRecovered: false, skippedVersions: new Map() },
+      { peer: idOf(n), reason: "lost-writer", senderAtStart, hasRecovered: false, skippedVersions: new Map() },
       at(LATER),
     );
     next();

@@ -9,7 +9,7 @@ import { EarlyChanges } from "./early-changes.js";
 import { PurgeAnnouncements } from "./purge-announcements.js";
 import { Merge } from "./merge.js";
 import { TombstoneGc } from "./tombstone-gc.js";
-import { RequestResponder } from "./request-responder.js";
+import { SnapshotSender } from "./snapshot-sender.js";
 
 const NOW = { monotonicMs: 0, wallMs: 1_900_000_000_000 };
 const keysOf = (database: ModelDatabase): string => [...database.rows.keys()].sort().join("");
@@ -38,7 +38,7 @@ function merge(
   const merging = new Merge(into, config, new EarlyChanges(config));
   const [heard, answerer] = [
     new PurgeAnnouncements(into),
-    new RequestResponder(from, config, new TombstoneGc(from, config)),
+    new SnapshotSender(from, config, new TombstoneGc(from, config)),
   ];
   const effects = merging.begin(from.node, reason, NOW);
   let pieces = 0;
@@ -48,7 +48,7 @@ function merge(
     const { frame } = effect;
     if (frame.kind === "piece-want") {
       onPiece?.(pieces++, merging);
-      effects.push(...answerer.respondWithPiece(into.node, frame, NOW));
+      effects.push(...answerer.sendPiece(into.node, frame, NOW));
     } else if (frame.kind === "piece")
       effects.push(...merging.onPiece(from.node, frame, heard.take(from.node), NOW).effects);
     else if (frame.kind === "horizon" || frame.kind === "forgotten" || frame.kind === "settled")

@@ -1,75 +1,77 @@
 /**
- * Merges a snapshot of all of a peer's rows into this replica, when exchanging individual transactions (versions)
- * cannot make the two equal (design decision 7). A merge has three steps:
+ * Merges a snapshot of all of a peer's rows into this replica, when exchanging individual versions cannot make the two
+ * equal (design decision 7). A merge has three steps:
  *
  * 1. `onPiece` writes the snapshot's pieces, which are requested one at a time.
  * 2. If this replica missed deletions whose tombstones the peer has purged, `sweep` removes the deleted rows.
  * 3. `#finish` records the peer's versions as held.
+ *
+ * Besides rows, the first piece carries the peer's full state: its versions, and which tombstones it has purged. The
+ * state is large, so each later request names the last piece that was written here. The peer may then omit the state:
+ *
+ *   request { previous: 0 }  ->  piece { number: 7, previous: 0 }, with the full state
+ *   request { previous: 7 }  ->  piece { number: 8, previous: 7 }, without the full state
  */
 import type { NodeId, Now } from "@patina/base";
-import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
+import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { EarlyChanges } from "./early-changes.js";
 import { IncomingSnapshot } from "./incoming-snapshot.js";
-import type { MergeProgress } from "./merge-progress.js";
-import {
-  answersLastRequest,
-  hasFullState,
-  newTransfer,
-  noteReceived,
-  noteWritten,
-  PieceRequests,
-  type Transfer,
-} from "./piece-requests.js";
-import { PieceWriter } from "./piece-writer.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
-/** A batch of the peer's rows. `previous` is the `number` of the piece that this piece builds on, or 0 for none. */
-export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
+/** The value of `previous` in a request for the full state, and in a piece that has the full state. */
+export const NO_PREVIOUS_PIECE = 0;
+
+/**
+ * The extra timeout for every 1,000 writers. A piece may list each writer four times. At 4 Mbit/s, those lists take
+ * 200 ms per 1,000 writers.
+ */
+const WAIT_PER_1000_ORIGINS_MS = 200;
 
 /** Asks the caller to run `sweep` once other work has had a turn. */
 const SCHEDULE_SWEEP: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
 
-export interface Merged extends Pick<Transfer, "peer" | "reason"> {
-  /** The versions that the peer held, and those that it needed, when it sent the first piece. */
-  readonly first: MergeProgress["first"];
-  /** Whether the merge brought rows that were missing although their versions were held. */
-  readonly hasRecovered: boolean;
-  /** The versions with rows that could not be written, and that will arrive through normal replication. */
-  readonly skippedVersions: MergeProgress["skippedVersions"];
+/** A batch of the peer's rows. `previous` is the `number` of the piece that this piece builds on, or 0 for none. */
+export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
+
+/** The exchange with one peer. */
+interface Transfer {
+  readonly peer: NodeId;
+  readonly reason: MergeReason;
+  /** The monotonic time at which the merge's next step becomes overdue. */
+  untilMs: number;
+  retries: number;
+  /** The value of `previous` for the next request. */
+  previous: number;
 }
 
+export type Merged = Pick<Transfer, "peer" | "reason"> &
+  Readonly<Pick<IncomingSnapshot, "senderAtStart" | "hasRecovered" | "skippedVersions">>;
+
 export interface MergeStep {
-  /** The messages, events and timers that the caller has to carry out. */
   readonly effects: ReplicaEffect[];
   /** Set when the merge has ended. */
   readonly merged?: Merged;
 }
 
-/**
- * Whether the merge is a catch-up: this replica lacks very many versions (`behind`), or has missed a purged deletion
- * (`outdated`). Any other merge is a repair, which looks for rows that are missing from versions already held here.
- */
-const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
-
 export class Merge {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  readonly #writer: PieceWriter;
-  readonly #pieceRequests: PieceRequests;
-  /** The exchange with the current peer, including its deadline and retries. Undefined while no merge is running. */
+  readonly #early: EarlyChanges;
+  /** The most writers that any peer has reported. */
+  #originCountMax = 0;
+  /** Undefined while no merge is running. */
   #transfer: Transfer | undefined;
   /** What has been merged so far. It outlives an interrupted transfer, so that another peer can send the rest. */
   #snapshot: IncomingSnapshot | undefined;
 
-  constructor(database: DatabasePort, config: AgentConfig, futureDatedChanges: EarlyChanges) {
+  constructor(database: DatabasePort, config: AgentConfig, early: EarlyChanges) {
     this.#database = database;
     this.#config = config;
-    this.#writer = new PieceWriter(database, futureDatedChanges);
-    this.#pieceRequests = new PieceRequests(database, config);
+    this.#early = early;
   }
 
   /** Starts a merge by requesting a piece. Does nothing while another merge is running. */
@@ -77,15 +79,20 @@ export class Merge {
     if (this.#transfer !== undefined) return [];
     // Only a catch-up merge may resume from the progress of an interrupted merge.
     if (!isCatchUp(reason)) this.#discardSnapshot();
-    this.#transfer = newTransfer(peer, reason);
+    this.#transfer = { peer, reason, untilMs: 0, retries: 0, previous: NO_PREVIOUS_PIECE };
     return [
       event({ kind: "merge", state: "begun", peer, reason, removed: 0 }),
       this.#requestPiece(this.#transfer, now),
     ];
   }
 
+  /** Requests the next piece, and sets the transfer's deadline. */
   #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
-    return this.#pieceRequests.request(transfer, this.#cursor, now);
+    const { peer, previous } = transfer;
+    const writerCount = Math.max(this.#originCountMax, this.#database.held.size);
+    const extraWaitMs = Math.floor(writerCount / 1000) * WAIT_PER_1000_ORIGINS_MS;
+    transfer.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs + extraWaitMs;
+    return { kind: "frame", to: peer, frame: { kind: "piece-want", after: this.#cursor, previous } };
   }
 
   get #cursor(): Uint8Array {
@@ -97,18 +104,19 @@ export class Merge {
     const transfer = this.#transfer;
     if (transfer?.peer !== from || this.isSweeping) return { effects: [] };
     if (!answersLastRequest(piece, transfer, this.#cursor)) return { effects: [] };
-    noteReceived(transfer); // Resets the count of retries.
+    transfer.retries = 0;
+    // Writing the piece may still fail, so until it is written, any further request asks for the full state.
+    transfer.previous = NO_PREVIOUS_PIECE;
 
-    // Some pieces, such as the first, also carry the peer's full state: its versions, and which tombstones it has
-    // purged. A new purge may have erased the tombstone of a row that an earlier piece brought. Nothing would ever
-    // delete that row here, so start again.
+    // A new purge may have erased the tombstone of a row that an earlier piece brought. Nothing would ever delete that
+    // row here, so start again.
     if (hasFullState(piece) && this.#snapshot?.isInvalidatedBy(senderPurge) === true) {
       this.#discardSnapshot();
       return { effects: [this.#requestPiece(transfer, now)] };
     }
-    this.#snapshot ??= new IncomingSnapshot(this.#database, piece);
+    this.#snapshot ??= new IncomingSnapshot(this.#database, this.#early, piece);
     const snapshot = this.#snapshot;
-    if (hasFullState(piece)) snapshot.progress.noteSenderState(piece.holdings, senderPurge);
+    if (hasFullState(piece)) snapshot.noteSenderState(piece.holdings, senderPurge);
 
     const effects = this.#writeRows(piece, transfer.reason, snapshot, now);
     const isLastPiece = piece.next.length === 0;
@@ -117,15 +125,15 @@ export class Merge {
       return needsSweep ? { effects: [...effects, SCHEDULE_SWEEP] } : this.#finish(transfer, snapshot, effects);
     }
     snapshot.cursor = piece.next;
-    noteWritten(transfer, piece); // The next piece need not repeat the peer's state.
+    transfer.previous = piece.number;
     return { effects: [...effects, this.#requestPiece(transfer, now)] };
   }
 
   #writeRows(piece: Piece, reason: MergeReason, snapshot: IncomingSnapshot, now: Now): ReplicaEffect[] {
-    snapshot.markRows(piece); // Remembers that the peer has these rows, so that step 2 does not remove them.
-    const effects = this.#writer.writeNewVersions(piece, snapshot.progress, now);
+    snapshot.markRows(piece);
+    const effects = snapshot.writeNewVersions(piece, now);
     // In a repair, rows may be missing even from versions that this replica already holds.
-    if (!isCatchUp(reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, snapshot.progress, now));
+    if (!isCatchUp(reason)) effects.push(...snapshot.rewriteAppliedVersions(piece, now));
     return effects;
   }
 
@@ -146,13 +154,13 @@ export class Merge {
    * interruption the versions still count as missing, and cause another merge.
    */
   #finish({ peer, reason }: Transfer, snapshot: IncomingSnapshot, effects: ReplicaEffect[]): MergeStep {
-    const { skippedVersions, first, hasRecovered, removed } = snapshot.progress;
+    const { skippedVersions, senderAtStart, hasRecovered, removed } = snapshot;
     snapshot.recordVersions();
     this.#transfer = undefined;
     this.#discardSnapshot();
     return {
       effects: [...effects, event({ kind: "merge", state: "done", peer, reason, removed })],
-      merged: { peer, reason, first, hasRecovered, skippedVersions },
+      merged: { peer, reason, senderAtStart, hasRecovered, skippedVersions },
     };
   }
 
@@ -166,14 +174,14 @@ export class Merge {
    * deleted row into a part of the table that has already been swept, and the row would survive.
    */
   get isSweeping(): boolean {
-    return this.#snapshot?.missedPurge !== undefined; // `planSweep` sets this field if a sweep is needed.
+    return this.#snapshot?.missedPurge !== undefined;
   }
 
   // Timeouts and interruptions.
 
   /** Records how many writers a peer has reported, because the timeout grows with their number. */
   noteWriterCount(count: number): void {
-    this.#pieceRequests.noteWriterCount(count);
+    this.#originCountMax = Math.max(this.#originCountMax, count);
   }
 
   /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
@@ -202,4 +210,22 @@ export class Merge {
     this.#snapshot = undefined;
     this.#database.merges.reset();
   }
+}
+
+/**
+ * Whether the merge is a catch-up: this replica lacks very many versions (`behind`), or has missed a purged deletion
+ * (`outdated`). Any other merge is a repair, which looks for rows that are missing from versions already held here.
+ */
+function isCatchUp(reason: MergeReason): boolean {
+  return reason === "behind" || reason === "outdated";
+}
+
+function hasFullState(piece: Piece): boolean {
+  return piece.previous === NO_PREVIOUS_PIECE;
+}
+
+/** Whether the piece responds to the latest request. A second response to a repeated request does not. */
+function answersLastRequest(piece: Piece, transfer: Transfer, requestedCursor: Uint8Array): boolean {
+  if (!isSameCursor(piece.after, requestedCursor)) return false;
+  return hasFullState(piece) || piece.previous === transfer.previous;
 }

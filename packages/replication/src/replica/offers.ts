@@ -1,7 +1,7 @@
 /**
- * Detects replication that makes no progress, whatever the cause. A peer offers a version (a transaction) by reporting
- * that it holds it. For each writer (origin), this class tracks the first offered version that is missing here, and
- * reports it as overdue if peers have kept offering it for a minute.
+ * Detects replication that makes no progress, whatever the cause. A peer offers a version by reporting that it holds
+ * it. For each origin, this class tracks the first offered version that is missing here, and reports it as overdue if
+ * peers have kept offering it for a minute.
  */
 import { holds, type Now, type OriginId, type Ranges } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -37,7 +37,6 @@ export class Offers {
 
   /** Records that a peer holds these versions, which this replica lacks. */
   note(origin: OriginId, versions: Ranges, { monotonicMs }: Now): void {
-    // `spans` are ascending `[first, last]` ranges, so this is the lowest missing version.
     const version = versions.spans[0]?.[0];
     if (version === undefined) return;
     const offer = this.#pendingOffer(origin, monotonicMs);

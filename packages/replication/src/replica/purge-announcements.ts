@@ -1,20 +1,20 @@
 /**
  * Detects that this replica has missed a deletion which a peer can no longer send.
  *
- * Suppose that this host is offline for days. Meanwhile, transaction 8 deletes a row, and the peers later purge their
- * record of the deletion (its tombstone). Fetching transaction 8 now would leave the row in place. This replica is then
- * outdated, and only a comparison with all of a peer's rows can remove the row (see `merge.ts`).
+ * Suppose that this host is offline for days. Meanwhile, version 8 deletes a row, and the peers later purge its
+ * tombstone. Fetching version 8 now would leave the row in place. This replica is then outdated, and only a comparison
+ * with all of a peer's rows can remove the row (see `merge.ts`).
  *
  * A peer therefore begins each response to a request for data by announcing how far it has purged. This file builds
- * those messages (frames), and keeps the received ones until the response ends.
+ * those frames, and keeps the received ones until the response ends.
  */
-import { type PurgeRecord, gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId } from "@patina/base";
+import { gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId, type PurgeRecord } from "@patina/base";
 import type { Frame } from "@patina/gossip";
 import type { DatabasePort } from "../ports.js";
 
 /**
- * Each writer (origin) numbers its transactions as versions, and `heads` has its latest version with a purged
- * tombstone. The other fields, which `onFrame` describes, are optional, because earlier releases do not send them.
+ * `heads` has each origin's latest version with a purged tombstone. The other fields, which `onFrame` describes, are
+ * optional, because earlier releases do not send them.
  */
 export type PurgeAnnouncement = Pick<PurgeRecord, "heads"> & Partial<PurgeRecord>;
 

@@ -1,7 +1,6 @@
 /**
  * Runs anti-entropy: the periodic comparison with a peer that makes the cluster converge even if every pushed change is
- * lost. Each writer (origin) numbers its transactions as versions, and a member's holdings list the versions that it
- * has. In a round between A and B:
+ * lost. In a round between A and B:
  *
  * 1. A sends a `sum`, with a hash of its holdings and a digest of its rows (`onRoundDue`).
  * 2. If B has the same hash, B compares the digests, and ends the round with its own `sum` (`onSum`).
@@ -15,34 +14,48 @@
  * - Has this member lost some of its own writes, because it started from an old copy of its disk? (`#diskCheck`)
  * - Is fetching versions not enough, so that a snapshot of all the peer's rows must be merged? (`#planner`)
  */
-import type { Heads, Holdings, NodeId, Now, Rng } from "@patina/base";
+import {
+  type Heads,
+  type Holdings,
+  NO_HOLDING,
+  type NodeId,
+  type Now,
+  type OriginId,
+  Ranges,
+  type Rng,
+  VERSION_MAX,
+} from "@patina/base";
 import {
   AntiEntropy,
-  hasVersionsBeyond,
   type Frame,
+  hasVersionsBeyond,
   type Inbox,
   NOT_COMPARABLE,
   type OriginRanges,
   type Report,
+  versionsToRequest,
 } from "@patina/gossip";
-import { DependencyExchange } from "./dependency-exchange.js";
-import { AS_REPLY, INVITING_REPLY, Reports } from "./reports.js";
-import type { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
-import type { EarlyChanges } from "./early-changes.js";
 import type { JoinState } from "../joining.js";
 import type { DatabasePort } from "../ports.js";
-import type { StaleDiskCheck } from "./stale-disk-check.js";
-import { VersionRequests } from "./version-requests.js";
+import { CatchUp } from "./catch-up.js";
+import { DependencyExchange } from "./dependency-exchange.js";
+import type { EarlyChanges } from "./early-changes.js";
+import { FullReportLimiter } from "./full-report-limiter.js";
 import type { MergePlanner } from "./merge-planner.js";
-import type { ReplicaEffect } from "./replica-effect.js";
-import { CaughtUpEvents } from "./caught-up-events.js";
-import { ReportReceiver } from "./report-receiver.js";
-import { RowAgreement } from "./row-agreement.js";
+import { event, type ReplicaEffect } from "./replica-effect.js";
+import { AS_REPLY, INVITING_REPLY, Reports } from "./reports.js";
+import type { StaleDiskCheck } from "./stale-disk-check.js";
+import type { TombstoneGc } from "./tombstone-gc.js";
 
 type SumFrame = Extract<Frame, { kind: "sum" }>;
 
-export interface ReconciliationParts {
+/** A report that lists all writers. */
+type FullReport = Extract<Frame, { kind: "holdings" }>;
+/** The usual report. It lists only the recently active writers, with one hash for the rest. */
+type ShortReport = Extract<Frame, { kind: "recent" }>;
+
+interface ReconciliationParts {
   readonly database: DatabasePort;
   readonly config: AgentConfig;
   readonly inbox: Inbox;
@@ -57,26 +70,21 @@ export interface ReconciliationParts {
 export class Reconciliation {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
+  readonly #inbox: Inbox;
+  readonly #early: EarlyChanges;
   readonly #tombstoneGc: TombstoneGc;
   readonly #diskCheck: StaleDiskCheck;
   readonly #planner: MergePlanner;
-  /** Times the rounds, and picks their peers. Its `onAnswer` ends the round with a peer. */
   readonly #antiEntropy: AntiEntropy;
-  readonly #requests: VersionRequests;
-  readonly caughtUp: CaughtUpEvents;
-  /**
-   * Tracks the versions that this member depends on. If a peer sends version 5 without a row that version 9 has
-   * overwritten, this member depends on version 9. `remindWriter` asks the writer of version 9 to send it.
-   */
+  readonly #reports: Reports;
+  readonly #fullReports: FullReportLimiter;
+  readonly #catchUp: CatchUp;
   readonly dependencies: DependencyExchange;
   /** Peers that held the same versions at the last comparison. */
   readonly #peersWithSameVersions = new Set<NodeId>();
-  readonly #rowAgreement = new RowAgreement();
-  /** Builds this member's outgoing `sum` frames and reports of its holdings. */
-  readonly #reports: Reports;
-  /** Decodes a peer's report, and replies with this member's holdings if the peer lacks versions. */
-  readonly #receiver: ReportReceiver;
-  /** `database.held.revision`, a counter of changes to this member's holdings, at the last round. */
+  /** The result of the last comparison with each peer. */
+  readonly #hadSameRows = new Map<NodeId, boolean>();
+  /** `database.held.revision` at the last round. */
   #revisionAtRound: number | undefined;
   /** `database.held.revision` when a peer was last asked for all missing versions. */
   #revisionAtRequest: number | undefined;
@@ -88,19 +96,19 @@ export class Reconciliation {
    */
   reportsDurableAtOnce = false;
 
-  constructor(parts: ReconciliationParts) {
-    const { database, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng } = parts;
-    this.#reports = new Reports(parts);
+  constructor({ database, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng }: ReconciliationParts) {
+    this.#reports = new Reports(database, config, tombstoneGc);
     this.#diskCheck = diskCheck;
     this.#planner = planner;
     this.#database = database;
     this.#config = config;
+    this.#inbox = inbox;
+    this.#early = early;
     this.#tombstoneGc = tombstoneGc;
     this.#antiEntropy = new AntiEntropy(config.gossip, rng);
-    this.#requests = new VersionRequests(database, config, inbox, early, this.#antiEntropy);
     this.dependencies = new DependencyExchange(database);
-    this.caughtUp = new CaughtUpEvents(database, joining, planner, diskCheck);
-    this.#receiver = new ReportReceiver(parts, this.#reports, this.#antiEntropy);
+    this.#catchUp = new CatchUp(database, joining);
+    this.#fullReports = new FullReportLimiter(config.gossip.syncTimeoutMs);
   }
 
   // Step 1: start a round.
@@ -120,8 +128,8 @@ export class Reconciliation {
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.scheduleNextRound()];
-    // To purge tombstones, the peer must know which versions are on our disk (durable). A peer with the same versions
-    // learns that from the `sum`. Any other peer needs a separate report.
+    // To purge tombstones, the peer must know which versions are on our disk. A peer with the same versions learns that
+    // from the `sum`. Any other peer needs a separate report.
     const durableReport = this.#peersWithSameVersions.has(peer) ? [] : this.#reports.sendDurableVersionsIfNew(peer);
     return [this.scheduleNextRound(), this.#reports.sendHashes(peer, INVITING_REPLY), ...durableReport];
   }
@@ -135,8 +143,9 @@ export class Reconciliation {
   forgetPeer(peer: NodeId): void {
     this.#antiEntropy.forgetPeer(peer);
     this.#reports.forgetPeer(peer);
-    this.#receiver.forgetPeer(peer);
-    this.#rowAgreement.forgetPeer(peer);
+    this.#fullReports.forgetPeer(peer);
+    // A divergence is remembered, so that its end can be reported after the peer reconnects.
+    if (this.#hadSameRows.get(peer) === true) this.#hadSameRows.delete(peer);
     this.#peersWithSameVersions.delete(peer);
   }
 
@@ -144,7 +153,7 @@ export class Reconciliation {
 
   onSum(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
     // A peer that is still waiting for some rows has no digest that could be compared.
-    this.#planner.setPeerComplete(from, theirs.digest !== NOT_COMPARABLE);
+    this.#planner.lostWriterRepair.setPeerComplete(from, theirs.digest !== NOT_COMPARABLE);
     const haveSameVersions = this.#database.held.hash() === theirs.holdingsHash;
     return haveSameVersions ? this.#onSameVersions(from, theirs, now) : this.#onDifferentVersions(from, theirs, now);
   }
@@ -166,14 +175,12 @@ export class Reconciliation {
   #onSameVersions(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(from, now);
     this.#peersWithSameVersions.add(from);
-    this.#planner.noteEqualHoldings(from);
-    // The peer has exactly this member's versions on disk, so the optional list of exceptions is left out.
+    this.#planner.lostWriterRepair.markLostIfWriterLacks(from, this.#database.held);
     if (theirs.isDurable) this.#tombstoneGc.noteSameHoldingsExcept(from);
     const effects = [
-      ...this.caughtUp.announce(from, now), // Emits the `synced` event.
+      ...this.#announceSynced(from, now),
       ...this.dependencies.remindWriter(from),
-      // While catching up, this member asks only one peer at a time for its full holdings. Now return to the others.
-      ...this.#receiver.resumePostponedPeers(from),
+      ...this.#resumePostponedPeers(from),
     ];
     // The peer holds nothing that this member lacks, so it knows of no write that this disk has lost.
     const awaitsResponse = false;
@@ -184,21 +191,64 @@ export class Reconciliation {
     return theirs.isReply ? effects : [...effects, this.#reports.sendHashes(from, AS_REPLY)];
   }
 
-  /** Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. */
+  /**
+   * Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. Every
+   * mismatch is reported, but a match only if it is the first with that peer, or ends a divergence.
+   */
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
     this.#planner.noteCompared(peer, ours === theirs);
     this.#hasDiffered ||= ours !== theirs;
-    return this.#rowAgreement.record(peer, ours, theirs); // May emit an `agreed` or a `divergence` event.
+    const hadAgreed = this.#hadSameRows.get(peer);
+    this.#hadSameRows.set(peer, ours === theirs);
+    if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
+    return hadAgreed === true ? [] : [event({ kind: "agreed", peer, isAgain: hadAgreed === false })];
   }
 
   // Steps 3 and 4: read the peer's holdings, and request what is missing.
 
-  onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
-    return this.#receiver.onFull(from, frame, (theirs, all) => this.#actOnReport(from, theirs, all, now));
+  onHoldings(from: NodeId, { holdings, isReply, isDurable }: FullReport, now: Now): ReplicaEffect[] {
+    // A durable report lists only versions that are on the peer's disk, so purging can rely on it.
+    if (isDurable) this.#tombstoneGc.noteHeld(from, holdings);
+    // If there is nothing to fetch, this peer's turn ends at once.
+    const isPeerAhead = hasVersionsBeyond(holdings, this.#database.held);
+    if (!isPeerAhead) this.#fullReports.endRequest(from);
+    const effects = this.#actOnReport(from, holdings, () => holdings, now);
+    if (isReply) return effects;
+    const isPeerBehind = hasVersionsBeyond(this.#database.holdings(), holdings);
+    return isPeerBehind ? [...effects, this.#reports.sendCurrentVersions(from, AS_REPLY)] : effects;
   }
 
-  onRecent(from: NodeId, frame: Extract<Frame, { kind: "recent" }>, now: Now): ReplicaEffect[] {
-    return this.#receiver.onShort(from, frame, now, (theirs, all) => this.#actOnReport(from, theirs, all, now));
+  onRecent(from: NodeId, frame: ShortReport, now: Now): ReplicaEffect[] {
+    const { holdings: listed, restHash, isReply, isDurable } = frame;
+    const ours = this.#database.held;
+    const ourRestHash = ours.hash(listed.keys()); // `hash` leaves out the given writers.
+    // If the hashes differ, the two sides differ in an unlisted writer, and only the full report shows which writer.
+    if (ourRestHash !== restHash) return this.#askForFullReport(from, frame, now);
+
+    // The peer holds the same as this member, except for the listed writers.
+    if (isDurable) this.#tombstoneGc.noteSameHoldingsExcept(from, listed);
+    const effects = this.#actOnReport(from, listed, () => new Map([...ours.all(), ...listed]), now);
+    effects.push(...this.#resumePostponedPeers(from));
+    if (isReply) return effects;
+    const oursForListed = [...listed.keys()].map((writer) => [writer, ours.get(writer) ?? NO_HOLDING] as const);
+    const isPeerBehind = hasVersionsBeyond(oursForListed, listed);
+    return isPeerBehind ? [...effects, this.#reports.sendCurrentVersions(from, AS_REPLY)] : effects;
+  }
+
+  #askForFullReport(peer: NodeId, { isReply, isDurable }: ShortReport, now: Now): ReplicaEffect[] {
+    this.#antiEntropy.onAnswer(peer, now); // The peer has responded, even if its report was not enough.
+    if (!this.#fullReports.beginRequestOrPostpone(peer, now)) return []; // It is another peer's turn.
+    // The full report replaces the short report, so the request tells the peer which flags the short report had.
+    return [{ kind: "frame", to: peer, frame: { kind: "holdings-want", isReply, isDurable } }];
+  }
+
+  /**
+   * Starts a new comparison with each postponed peer, by sending it this member's hashes. Call it when a peer's hash
+   * matches ours. This member has then largely caught up, so the postponed peers' short reports may now be enough.
+   */
+  #resumePostponedPeers(matchedPeer: NodeId): ReplicaEffect[] {
+    const postponedPeers = this.#fullReports.endRequestAndTakePostponed(matchedPeer);
+    return postponedPeers.map((peer) => this.#reports.sendHashes(peer, INVITING_REPLY));
   }
 
   /** Sends the full holdings to a peer for which the list of recently active writers was not enough. */
@@ -215,18 +265,60 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
     return [
-      ...this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now), // Looks for own writes that this disk has lost.
-      ...this.#planner.onHoldings(from, theirs, now), // Starts a merge if this member is far behind.
+      ...this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now),
+      ...this.#planner.onHoldings(from, theirs, now),
       ...this.#requestMissingVersions(from, theirs, now),
-      ...this.caughtUp.onReport(from, fullHoldings, now), // Emits `synced` if this member has caught up.
+      ...this.#announceIfGoalsReached(from, fullHoldings, now),
       ...this.dependencies.remindWriter(from),
     ];
   }
 
   #requestMissingVersions(from: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
-    const requests = this.requestVersions(from, this.#requests.findGaps(from, theirs, now), now);
+    const excluded = (origin: OriginId): Ranges => this.#excludedVersions(from, origin, now);
+    const gaps = versionsToRequest(this.#database.held, theirs, this.#config.gossip.wantVersionsMax, excluded);
+    const requests = this.requestVersions(from, gaps, now);
     if (requests.length > 0) this.#revisionAtRequest = this.#database.held.revision;
     return requests;
+  }
+
+  /**
+   * Requests missing versions from a member, except those already on their way. For example, if an origin's versions
+   * 10-20 are missing, 18-20 are in the inbox and 10-12 have been requested, it asks for 13-17.
+   */
+  requestVersions(
+    peer: NodeId,
+    gaps: readonly OriginRanges[],
+    now: Now,
+    timeoutMs = this.#config.gossip.wantTimeoutMs,
+  ): ReplicaEffect[] {
+    // The snapshot that is being merged brings nearly all versions anyway.
+    if (this.#planner.isMergingMissingVersions) return [];
+    // A database that cannot write requests nothing, or peers would resend the same growing backlog in every round.
+    if (this.#database.refusesWrites === true) return [];
+    const { wantVersionsMax, spansMax } = this.#config.gossip;
+    const wants: OriginRanges[] = [];
+    let versionsLeft = wantVersionsMax;
+    for (const { origin, versions } of gaps) {
+      if (origin === this.#database.origin) continue;
+      const missing = versions.subtract(this.#excludedVersions(peer, origin, now));
+      const withinLimits = missing.take(versionsLeft).takeSpans(spansMax);
+      if (withinLimits.isEmpty) continue;
+      wants.push({ origin, versions: withinLimits });
+      versionsLeft -= withinLimits.size;
+    }
+    if (wants.length === 0) return [];
+    this.#antiEntropy.noteRequested(peer, wants, now, timeoutMs);
+    return [{ kind: "frame", to: peer, frame: { kind: "want", wants } }];
+  }
+
+  /**
+   * The versions not to request from this peer: those that are buffered or already requested, and all versions of a
+   * writer whose timestamps are too far ahead. They are excluded before the size limit of a request is applied, because
+   * they could otherwise fill every request, and the real gap would never close.
+   */
+  #excludedVersions(peer: NodeId, origin: OriginId, now: Now): Ranges {
+    if (this.#early.isBlocked(origin)) return Ranges.of(1, VERSION_MAX);
+    return this.#inbox.bufferedVersions(origin).union(this.#antiEntropy.expectedVersions(origin, now, peer));
   }
 
   // Step 5: handle the response to the request.
@@ -242,22 +334,32 @@ export class Reconciliation {
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now); // The check waits for the response of a peer that was ahead.
-    // `onFetchEnded` returns true if other peers had to wait for this response. They may have further versions.
-    const mayHaveMore = !isComplete || this.#receiver.onFetchEnded(from);
+    // Other peers that had to wait for this response may have further versions.
+    const mayHaveMore = !isComplete || this.#fullReports.onAnswered(from);
     // If the last request has brought nothing new, repeating it at once would loop.
     const hasAdvanced = this.#database.held.revision !== this.#revisionAtRequest;
     return mayHaveMore && hasAdvanced ? this.compareWith(from, now) : [];
   }
 
-  /** Requests missing versions from a member, except those already on their way. */
-  requestVersions(
-    from: NodeId,
-    gaps: readonly OriginRanges[],
-    now: Now,
-    timeoutMs = this.#config.gossip.wantTimeoutMs,
-  ): ReplicaEffect[] {
-    // The snapshot that is being merged brings nearly all versions anyway.
+  // A starting agent is not ready until a `synced` event says that it has caught up with a peer.
+
+  #announceSynced(peer: NodeId, now: Now): ReplicaEffect[] {
     if (this.#planner.isMergingMissingVersions) return [];
-    return this.#requests.request(from, gaps, now, timeoutMs);
+    this.#diskCheck.onSynced(peer, now);
+    return [event({ kind: "synced", peer })];
+  }
+
+  /** Ends a wait for peers that may never catch up with this member, for example because their disks are full. */
+  announceIfNoneAhead(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
+    const [peer] = peers;
+    return peer !== undefined && this.#database.isComplete && this.#catchUp.isNoneAhead(peers)
+      ? this.#announceSynced(peer, now)
+      : [];
+  }
+
+  /** Under constant writes, two members are never equal. It is then enough to have what the peers first reported. */
+  #announceIfGoalsReached(peer: NodeId, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
+    const hasCaughtUp = !this.#planner.isMergingMissingVersions && this.#catchUp.checkGoalsOnReport(peer, fullHoldings);
+    return hasCaughtUp ? this.#announceSynced(peer, now) : [];
   }
 }

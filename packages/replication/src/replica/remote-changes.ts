@@ -1,38 +1,33 @@
 /**
- * Applies the data that other members send: single changes, and the pieces of snapshots. A change is one numbered
- * transaction (version) of one writer (origin). Changes first enter the `Inbox`, which puts them in order. What happens
- * next depends on the load:
+ * Applies the data that other members send: single changes, and the pieces of snapshots. Changes first enter the
+ * `Inbox`, which puts them in order. What happens next depends on the load:
  *
  *   quiet     changes are applied as soon as they arrive
  *   busy      changes are gathered for a few milliseconds, so that many frames share one transaction
  *   backlog   a timer applies one slice (a batch of limited size) at a time, so that the thread never blocks for long
  */
-import { type Change, changeBytes, holds, type NodeId, type Now } from "@patina/base";
+import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
 import { BusyDetector, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
+import type { DatabasePort } from "../ports.js";
 import type { EarlyChanges } from "./early-changes.js";
-import type { PurgeAnnouncement } from "./purge-announcements.js";
-import type { Merge, MergeStep, Piece } from "./merge.js";
 import type { MergePlanner } from "./merge-planner.js";
+import type { Merge, MergeStep, Piece } from "./merge.js";
+import type { PurgeAnnouncement } from "./purge-announcements.js";
 import type { Reconciliation } from "./reconciliation.js";
+import { catchDatabaseErrors, databaseErrorEffects, event, type ReplicaEffect } from "./replica-effect.js";
+import type { Spread } from "./spread.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
-import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
-import { type CommitParts, commitRemote } from "./commit-remote.js";
-import { Gathering } from "./gathering.js";
 
-/** The other components of the `Replica` that this class uses. */
-interface SharedParts extends CommitParts {
+interface SharedParts {
+  readonly database: DatabasePort;
+  readonly spread: Spread;
   readonly config: AgentConfig;
   readonly inbox: Inbox;
-  /** Compares this replica with peers, and requests missing versions. */
   readonly reconciliation: Reconciliation;
-  /** Delays changes whose timestamps are in the future. */
   readonly early: EarlyChanges;
-  /** Merges a snapshot of all a peer's rows, and then removes ("sweeps") the rows that the peer has deleted. */
   readonly merge: Merge;
-  /** Decides when to merge a peer's snapshot. */
   readonly planner: MergePlanner;
-  /** Detects that this database was restored from an old copy of its disk, and so lacks some of its own writes. */
   readonly diskCheck: StaleDiskCheck;
 }
 
@@ -41,7 +36,10 @@ export class RemoteChanges {
   readonly #busyDetector: BusyDetector;
   /** Whether a backlog is being applied, so that a timer is set for its next slice. */
   #isApplyingBacklog = false;
-  readonly #gathering = new Gathering();
+  /** Whether changes are waiting to be applied together with later ones. */
+  #hasGathered = false;
+  /** The timer keeps running if the changes are applied early, and then serves the next batch. */
+  #isGatherTimerSet = false;
 
   constructor(shared: SharedParts) {
     this.#shared = shared;
@@ -50,7 +48,7 @@ export class RemoteChanges {
 
   /** Whether changes are arriving so fast that they are being gathered. */
   get isBusy(): boolean {
-    return this.#gathering.isTimerSet;
+    return this.#isGatherTimerSet;
   }
 
   /**
@@ -67,10 +65,7 @@ export class RemoteChanges {
     if (this.#shouldGather(newChanges, now)) {
       const writers = newChanges.map(({ origin }) => origin);
       const gaps = inbox.knownGaps(database.held, writers);
-      return [
-        ...this.#gathering.waitForMore(config.gossip.gatherMs),
-        ...reconciliation.requestVersions(from, gaps, now),
-      ];
+      return [...this.#waitForMore(config.gossip.gatherMs), ...reconciliation.requestVersions(from, gaps, now)];
     }
     // Apply the changes now. During a backlog, the scope `fresh` applies only the changes of writers without a backlog,
     // so that those writers do not have to wait for it.
@@ -82,10 +77,17 @@ export class RemoteChanges {
   #shouldGather(newChanges: readonly Change[], now: Now): boolean {
     const { config, inbox } = this.#shared;
     // A frame with nothing new neither starts nor ends the gathering.
-    const isBusy = newChanges.length === 0 ? this.#gathering.hasChanges : this.#busyDetector.onArrival(now);
+    const isBusy = newChanges.length === 0 ? this.#hasGathered : this.#busyDetector.onArrival(now);
     if (!isBusy || this.#isApplyingBacklog) return false;
     const hasRoomInSlice = inbox.parkedBytes < config.applyBytesMax;
     return hasRoomInSlice;
+  }
+
+  #waitForMore(afterMs: number): ReplicaEffect[] {
+    this.#hasGathered = true;
+    if (this.#isGatherTimerSet) return [];
+    this.#isGatherTimerSet = true;
+    return [{ kind: "wake", afterMs, timer: { kind: "gathered" } }];
   }
 
   /** Handles requested versions that are empty, because all their rows have since been overwritten. */
@@ -103,7 +105,7 @@ export class RemoteChanges {
     const { database, config, inbox, early, merge } = this.#shared;
     // Apply nothing during a sweep. A change could put a deleted row back into a part that has already been swept.
     if (merge.isSweeping) return [];
-    this.#gathering.onApplied();
+    this.#hasGathered = false;
 
     // 1. Take the slice and commit it. Changes that are dated too far in the future are left out, as `tooEarly`.
     const latestTimestamp = early.latestAccepted(now, database.highWater());
@@ -112,7 +114,7 @@ export class RemoteChanges {
     const effects: ReplicaEffect[] = [];
     const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
     const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
-    if (arrivals.length > 0) effects.push(...commitRemote(this.#shared, changes, empties));
+    if (arrivals.length > 0) effects.push(...this.#commit(changes, empties));
 
     // 2. If more changes may be waiting, continue from a timer, so that other work gets a turn of the event loop.
     const isFull = changes.reduce((sum, change) => sum + changeBytes(change), 0) >= applyBytesMax;
@@ -126,10 +128,35 @@ export class RemoteChanges {
     return scope === "fresh" ? effects : [...effects, ...early.blockUntilDue(tooEarly, now)];
   }
 
+  #commit(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
+    const { database, spread, reconciliation, planner } = this.#shared;
+    try {
+      // Save the announced (`pending`) dependencies with the changes, so that a restart still knows what is missing.
+      const { dependencies } = reconciliation;
+      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
+      dependencies.clearPending();
+
+      // Only an original change has a `chain` hash. After a rebuilt change, more rows may be missing here, so a running
+      // repair must not assume that the snapshots which it has already copied were enough.
+      const hasRebuiltVersions = empties.length > 0 || changes.some(({ chain }) => chain === undefined);
+      if (hasRebuiltVersions) planner.lostWriterRepair.noteRebuiltChanges();
+      return [
+        ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),
+        ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),
+        ...conflicts.map(event),
+        ...spread.announceApplied(changes),
+        ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),
+      ];
+    } catch (thrown) {
+      // The changes were not applied, so anti-entropy fetches them again later.
+      return databaseErrorEffects(asAppError(thrown, "store-failed"));
+    }
+  }
+
   // Timers that continue the work.
 
   onGatherDue(now: Now): ReplicaEffect[] {
-    this.#gathering.onTimer();
+    this.#isGatherTimerSet = false;
     return this.applyGathered(now);
   }
 
@@ -138,7 +165,7 @@ export class RemoteChanges {
    * that compares versions or ends a response.
    */
   applyGathered(now: Now): ReplicaEffect[] {
-    return this.#gathering.hasChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
+    return this.#hasGathered && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
   }
 
   /** Handles the timer `apply`, which serves both a backlog and a snapshot merge that is removing deleted rows. */
@@ -158,10 +185,7 @@ export class RemoteChanges {
 
   // If single changes are not enough to catch up, a peer sends a snapshot of all its rows. Its pieces bypass the inbox.
 
-  /**
-   * Merges one piece of a snapshot. `piece.dependencies` maps each writer to the version that this replica must reach
-   * to be complete. `announced` says which records of deleted rows the peer has purged. Throws `store-failed`.
-   */
+  /** Merges one piece of a snapshot. Throws `store-failed`. */
   onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
     const { database, diskCheck, merge } = this.#shared;
     // If the peer knows of our own version 9, but we have written only 7, then our disk is an old copy.

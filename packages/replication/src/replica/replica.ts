@@ -1,44 +1,46 @@
 /**
- * Keeps one member's replica of the cluster's data equal to the others. Each database numbers its transactions as
- * versions. A version reaches a peer in one of three ways:
+ * Keeps one member's replica of the cluster's data equal to the others. A version reaches a peer in one of three ways:
  *
  * 1. `Spread` pushes each new version immediately.
  * 2. If the push is lost, `Reconciliation` fetches the version in its next comparison (anti-entropy round).
  * 3. If fetching versions is not enough, `Merge` reads all of a peer's rows.
  *
- * This class creates the components, passes each write, timer and network message (frame) to the right component, and
- * periodically syncs the database to disk. Its methods return effects, such as "send this frame to that node".
+ * This class creates the components, passes each write, timer and frame to the right component, and periodically syncs
+ * the database to disk. Its methods return effects, such as "send this frame to that node".
  *
  * Despite its name, the timer `sync` starts an anti-entropy round. Only some rounds also sync the disk.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
-import { Inbox } from "@patina/gossip";
-import { TombstoneGc } from "./tombstone-gc.js";
+import { type Frame, Inbox, type UnknownFrame } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import { Eviction, type MembersSeen } from "./eviction.js";
-import { EarlyChanges } from "./early-changes.js";
 import { JOINED, type JoinState } from "../joining.js";
 import type { DatabasePort } from "../ports.js";
 import type { AgentTimer, TicketedWrite } from "../protocol.js";
+import { EarlyChanges } from "./early-changes.js";
+import { Eviction, type MembersSeen } from "./eviction.js";
 import { LocalWrites } from "./local-writes.js";
-import { StaleDiskCheck } from "./stale-disk-check.js";
-import { MemberWrites } from "./member-writes.js";
-import { Reconciliation } from "./reconciliation.js";
-import { PurgeAnnouncements } from "./purge-announcements.js";
-import { Merge } from "./merge.js";
 import { MergePlanner } from "./merge-planner.js";
+import { Merge } from "./merge.js";
 import type { Overdue } from "./offers.js";
-import { catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from "./replica-effect.js";
+import { PurgeAnnouncements } from "./purge-announcements.js";
+import { Reconciliation } from "./reconciliation.js";
 import { RemoteChanges } from "./remote-changes.js";
-import { Spread } from "./spread.js";
+import { catchDatabaseErrors, databaseErrorEffects, type ReplicaEffect } from "./replica-effect.js";
 import { RequestResponder } from "./request-responder.js";
-import { type FrameHandlers, type ReplicaFrame, routeFrame } from "./route-frame.js";
-import { sendHistoryHashes } from "./history-hashes.js";
+import { SnapshotSender } from "./snapshot-sender.js";
+import { Spread } from "./spread.js";
+import { sendHistoryHashes, StaleDiskCheck } from "./stale-disk-check.js";
+import { TombstoneGc } from "./tombstone-gc.js";
 
-export type ReplicaTimer = Extract<
+type ReplicaTimer = Extract<
   AgentTimer,
   { kind: "flush" | "heads" | "pull" | "apply" | "answer" | "gathered" | "due" | "sync" }
 >;
+
+/** The frames about replicated data. `Agent` handles the excluded kinds itself. */
+type ReplicaFrame =
+  | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" | "lapses" }>
+  | UnknownFrame;
 
 /** What is known about the other members at the start. */
 interface KnownPeers {
@@ -52,35 +54,19 @@ interface KnownPeers {
 export class Replica {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Holds received changes until they can be applied in order. */
   readonly #inbox: Inbox;
-  /** Pushes local changes to the other members. */
   readonly #spread: Spread;
-  /** Anti-entropy: compares versions with a peer in each round, and requests the missing ones. */
   readonly #reconciliation: Reconciliation;
-  /** Serves peers' requests for data. */
   readonly #responder: RequestResponder;
-  /** Purges the records of deleted rows (tombstones). */
+  readonly #snapshotSender: SnapshotSender;
   readonly #tombstoneGc: TombstoneGc;
-  /** Decides which members have been down for so long that they are removed. */
   readonly #eviction: Eviction;
-  /** Records which tombstones peers have purged, which can show that this member has missed deletions. */
   readonly #announcements: PurgeAnnouncements;
-  /** Reads all of a peer's rows. */
   readonly #merge: Merge;
-  /** Decides when to merge. */
   readonly #planner: MergePlanner;
-  /**
-   * A host that starts from an old copy of its disk would reuse version numbers. After a restart, this check therefore
-   * defers local writes until peers confirm that they have no later versions of this database.
-   */
   readonly #diskCheck: StaleDiskCheck;
   readonly #writes: LocalWrites;
-  /** Updates the replicated table of the cluster's members. */
-  readonly #memberWrites: MemberWrites;
-  /** Applies the changes that peers send. */
   readonly #remoteChanges: RemoteChanges;
-  readonly #frameHandlers: FrameHandlers;
   /** When the database was last synced to disk. */
   #syncedMs = -Infinity;
 
@@ -97,12 +83,12 @@ export class Replica {
     this.#config = config;
     this.#inbox = new Inbox(config.gossip);
     this.#spread = new Spread(database, config);
-    this.#writes = new LocalWrites(database, this.#diskCheck, this.#spread);
     this.#tombstoneGc = new TombstoneGc(database, config, joining);
-    this.#responder = new RequestResponder(database, config, this.#tombstoneGc);
+    this.#responder = new RequestResponder(database, config);
+    this.#snapshotSender = new SnapshotSender(database, config, this.#tombstoneGc);
     this.#eviction = new Eviction(database, config, downAtLastStopMs);
-    this.#memberWrites = new MemberWrites(database, this.#writes, this.#diskCheck, this.#eviction);
-    const early = new EarlyChanges(config); // For received changes whose timestamps are still in the future.
+    this.#writes = new LocalWrites(database, this.#diskCheck, this.#spread, this.#eviction);
+    const early = new EarlyChanges(config);
     this.#merge = new Merge(database, config, early);
     this.#planner = new MergePlanner(database, config, this.#merge);
     const parts = { database, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
@@ -113,26 +99,13 @@ export class Replica {
       spread: this.#spread,
       reconciliation: this.#reconciliation,
     });
-    this.#frameHandlers = {
-      remoteChanges: this.#remoteChanges,
-      spread: this.#spread,
-      reconciliation: this.#reconciliation,
-      responder: this.#responder,
-      announcements: this.#announcements,
-      merge: this.#merge,
-      planner: this.#planner,
-      diskCheck: this.#diskCheck,
-    };
   }
 
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
     const joinMemberTable = (): ReplicaEffect[] => {
-      // Two copies of a disk must not write under the same database id. If this disk shows no write under the id that
-      // an earlier run took, it may be a copy from just before that run's first write. Replace the id to be safe.
       this.#diskCheck.replaceUnusedId();
       return [
-        // An id with writes is replaced only if a copy is suspected, for example because the host's address changed.
         ...this.#diskCheck.renewIfPossiblyCopied(now),
         ...this.#writes.tryWriteSystemRow(this.#database.members.enlistment(), now),
       ];
@@ -142,9 +115,8 @@ export class Replica {
 
   // Local writes.
 
-  /** Writes departures, evictions and this node's return. */
   updateMemberTable(seen: MembersSeen, now: Now): ReplicaEffect[] {
-    return catchDatabaseErrors(() => this.#memberWrites.onRound(seen, now));
+    return catchDatabaseErrors(() => this.#writes.updateMemberTable(seen, now));
   }
 
   /** Commits the next deferred writes once the disk check allows it. The check waits for these `members`. */
@@ -161,21 +133,21 @@ export class Replica {
   /** Handles a timer. `peers` are the candidates for an anti-entropy round. */
   onWake(timer: ReplicaTimer, peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     switch (timer.kind) {
-      case "flush": // Push the collected local changes.
+      case "flush":
         return this.#spread.onFlush();
-      case "heads": // Announce the numbers of the latest versions.
+      case "heads":
         return this.#spread.onHeadsDue();
-      case "pull": // Request the versions that peers have announced.
+      case "pull":
         return this.#onPullDue(now);
-      case "apply": // Continue applying received changes.
+      case "apply":
         return this.#remoteChanges.onSliceDue(now);
-      case "answer": // Continue a long response to a peer.
+      case "answer":
         return this.#responder.onStepDue();
-      case "gathered": // Apply the changes that have waited to form a batch.
+      case "gathered":
         return this.#remoteChanges.onGatherDue(now);
-      case "due": // Apply the changes whose timestamps are no longer in the future.
+      case "due":
         return this.#remoteChanges.onEarlyDue(now);
-      case "sync": // Start an anti-entropy round.
+      case "sync":
         return this.#onRoundDue(peers, now);
     }
   }
@@ -219,10 +191,7 @@ export class Replica {
 
   /** Set in a large cluster, whose members pass changes on for each other instead of all being connected. */
   set isLargeCluster(isOn: boolean) {
-    // A relay may lose a change. Announcing the numbers of new versions lets the other members notice the loss.
     this.#spread.announcesHeads = isOn;
-    // To purge tombstones, a peer must know which versions are on disk here. Many peers connect for only one
-    // comparison, so tell them in the first response.
     this.#reconciliation.reportsDurableAtOnce = isOn;
   }
 
@@ -245,20 +214,94 @@ export class Replica {
 
   /** Emits `synced` if this member has everything that these peers have reported. */
   catchUpIfNoneAhead(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    return this.#reconciliation.caughtUp.announceIfNoneAhead(peers, now);
+    return this.#reconciliation.announceIfNoneAhead(peers, now);
   }
 
   forgetPeer(peer: NodeId): void {
     this.#reconciliation.forgetPeer(peer);
     this.#planner.forgetPeer(peer);
     this.#responder.forgetPeer(peer);
+    this.#snapshotSender.forgetPeer(peer);
     this.#spread.forgetPeer(peer);
     this.#announcements.take(peer); // Taking the peer's announcement discards it.
     this.#diskCheck.forgetPeer(peer);
   }
 
+  // Frames.
+
   onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
-    return routeFrame(this.#frameHandlers, from, frame, now);
+    // A busy member gathers received changes into a batch, which may keep waiting while peers only push new data. Any
+    // other frame needs a current database, so apply the batch first.
+    const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
+    const effects = [...(isPush ? [] : this.#remoteChanges.applyGathered(now)), ...this.#dispatch(from, frame, now)];
+    if (this.#diskCheck.takeFork()) this.#planner.noteFork(from);
+    return effects;
+  }
+
+  #dispatch(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+    // A peer's response to a request for versions takes several frames:
+    //
+    //   announcement of purged tombstones → `repairing` → `changes` and `empty` → `repaired`
+    //
+    // The announcement may show that this member has missed a deletion which the peer can no longer send. This member
+    // then ignores the response's data, and starts a merge when `repaired` arrives.
+    const hasMissedDeletions = this.#announcements.revealsMissedDeletions(from);
+    switch (frame.kind) {
+      // New data.
+      case "changes":
+        return hasMissedDeletions ? [] : this.#remoteChanges.onChanges(from, frame.changes, now);
+      case "relay":
+        return [...this.#spread.relay(frame), ...this.#remoteChanges.onChanges(from, frame.changes, now)];
+      case "heads":
+        return this.#spread.onHeads(from, frame.heads, now);
+      case "empty":
+        return hasMissedDeletions ? [] : this.#remoteChanges.onEmpty(frame.empties, now);
+
+      // Anti-entropy.
+      case "sum":
+        return this.#reconciliation.onSum(from, frame, now);
+      case "holdings":
+        return catchDatabaseErrors(() => this.#reconciliation.onHoldings(from, frame, now));
+      case "recent":
+        return catchDatabaseErrors(() => this.#reconciliation.onRecent(from, frame, now));
+      case "holdings-want":
+        return this.#reconciliation.onHoldingsWant(from, frame);
+
+      // Catching up.
+      case "want":
+        return this.#responder.respondWithVersions(from, frame.wants);
+      case "repairing":
+        if (hasMissedDeletions) return [];
+        return catchDatabaseErrors(() => this.#reconciliation.onRepairing(frame.dependencies, now));
+      case "repaired":
+        this.#announcements.take(from); // Discards what the peer has said about its purges.
+        return [
+          ...(hasMissedDeletions ? this.#merge.begin(from, "outdated", now) : []),
+          ...this.#reconciliation.onRepaired(from, frame, now),
+        ];
+      case "links":
+        return catchDatabaseErrors(() => this.#diskCheck.checkOwnHashesAtPeer(frame.links, now));
+      case "horizon":
+      case "forgotten":
+      case "settled":
+        return catchDatabaseErrors(() => {
+          this.#announcements.onFrame(from, frame);
+          return [];
+        });
+
+      // Merges.
+      case "piece-want":
+        return catchDatabaseErrors(() => this.#snapshotSender.sendPiece(from, frame, now));
+      case "piece":
+        return catchDatabaseErrors(() =>
+          this.#remoteChanges.onSnapshot(from, frame, this.#announcements.take(from), now),
+        );
+      case "differs":
+        this.#planner.onAskedToMerge(from);
+        return [];
+      case "unknown":
+        return [];
+    }
   }
 
   // Status, for `Agent`.

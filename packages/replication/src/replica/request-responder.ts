@@ -1,19 +1,22 @@
 /**
- * Serves a peer that is catching up, for example after a restart. Each writer (origin) numbers its transactions, which
- * are called versions. The peer requests either specific versions, such as "writer A's 5 to 9", or the next piece of a
- * snapshot of all rows.
+ * Responds to a peer's request for specific versions, such as "origin A's 5 to 9".
  *
  * Reading many versions would block the thread, so the response is drafted in short steps, and sent after the last one.
  */
-import type { Heads, NodeId, Now, OriginId } from "@patina/base";
-import type { OriginRanges } from "@patina/gossip";
+import {
+  type Change,
+  type EmptyVersions,
+  type Heads,
+  type NodeId,
+  type OriginId,
+  type Range,
+  Ranges,
+} from "@patina/base";
+import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import { purgeFrames } from "./purge-announcements.js";
 import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
-import { ResponseDraft } from "./response-draft.js";
-import { type PieceWant, SnapshotSender } from "./snapshot-sender.js";
-import type { TombstoneGc } from "./tombstone-gc.js";
 
 /** The step limit for a response that must be sent at once. */
 const SINGLE_STEP = 1;
@@ -23,12 +26,10 @@ export class RequestResponder {
   readonly #config: AgentConfig;
   /** The unfinished responses to requests for versions, in the order in which they get their next step. */
   readonly #drafts = new Map<NodeId, ResponseDraft>();
-  readonly #snapshots: SnapshotSender;
 
-  constructor(database: DatabasePort, config: AgentConfig, tombstoneGc: TombstoneGc) {
+  constructor(database: DatabasePort, config: AgentConfig) {
     this.#database = database;
     this.#config = config;
-    this.#snapshots = new SnapshotSender(database, config, tombstoneGc);
   }
 
   /**
@@ -79,19 +80,106 @@ export class RequestResponder {
     const { deletions } = this.#database;
     const lastPurgedByWriter = deletions.latestPurgedVersions();
     const purged = purgesAffecting(draft.wants, lastPurgedByWriter);
-    // `horizon` is the latest timestamp of any purged tombstone.
     const announcement = purged.size === 0 ? [] : purgeFrames(purged, deletions.horizon);
     return [...announcement, ...response].map((frame) => ({ kind: "frame", to, frame }));
   }
 
-  /** Responds with one snapshot piece. Throws `store-failed`, in which case the peer asks again or elsewhere. */
-  respondWithPiece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
-    return this.#snapshots.sendPiece(to, want, now);
-  }
-
   forgetPeer(peer: NodeId): void {
     this.#drafts.delete(peer);
-    this.#snapshots.forgetPeer(peer);
+  }
+}
+
+/** One response. Old versions are rebuilt from the current rows, so `readStep` may have to be repeated. */
+class ResponseDraft {
+  readonly wants: readonly OriginRanges[];
+  readonly #database: DatabasePort;
+  readonly #config: GossipConfig;
+  /** The database's record of purged tombstones when the draft began, kept only to notice a later purge. */
+  readonly #purgedAtStart: unknown;
+  /** A stack of the versions that remain to be read. */
+  readonly #unread: OriginRanges[] = [];
+  readonly #frames: Frame[] = [];
+  /** The versions whose rows have all been overwritten, so that only their numbers are sent. */
+  readonly #empties: EmptyVersions[] = [];
+  /** How many more bytes may be read before the response is sent, even if it is incomplete. */
+  #bytesLeft: number;
+  /** How many more steps may run before the response is sent, even if it is incomplete. */
+  #stepsLeft: number;
+  /** Whether requested versions were left out, because they exceed the limit or are not held here. */
+  #lacksVersions = false;
+  /** False once the response has a rebuilt version, which lacks any rows that were overwritten since. */
+  #isExact = true;
+
+  constructor(database: DatabasePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
+    this.#database = database;
+    this.#config = config;
+    this.wants = wants;
+    this.#bytesLeft = config.repairBytesMax;
+    this.#stepsLeft = steps;
+    this.#purgedAtStart = database.deletions.latestPurgedVersions();
+
+    // Accept only the first `wantVersionsMax` of the requested versions.
+    let versionsLeft = config.wantVersionsMax;
+    for (const { origin, versions: wanted } of wants) {
+      const versions = wanted.take(versionsLeft);
+      this.#lacksVersions ||= versions.size < wanted.size;
+      versionsLeft -= versions.size;
+      if (!versions.isEmpty) this.#unread.push({ origin, versions });
+    }
+    this.#unread.reverse(); // `pop` now returns them in the requested order.
+  }
+
+  /**
+   * Whether tombstones were purged since the draft began, so that the draft must be discarded. Suppose that an earlier
+   * step read a row, which was then deleted. With the tombstone purged, the peer would get the row but never its
+   * deletion.
+   */
+  get isOutdated(): boolean {
+    return this.#purgedAtStart !== this.#database.deletions.latestPurgedVersions(); // Each purge creates a new object.
+  }
+
+  /** Performs one step, and returns true if the response is ready. Throws `store-failed`. */
+  readStep(): boolean {
+    // This step's budget of database lookups, which `extract` counts down.
+    const lookups = { left: this.#config.repairLookupsMax };
+    const hasBudgetLeft = (): boolean => this.#bytesLeft > 0 && lookups.left > 0;
+    while (hasBudgetLeft()) {
+      const next = this.#unread.pop();
+      if (next === undefined) break;
+      const { origin, versions } = next;
+      const { changes, empty } = this.#database.extract(origin, versions, this.#bytesLeft, lookups);
+      this.#add(changes, { origin, versions: empty });
+
+      // `extract` omits versions either because the budget ran out, or because this replica does not have them.
+      const withRows = Ranges.from(changes.map(({ version }): Range => [version, version]));
+      const notReturned = versions.subtract(empty).subtract(withRows);
+      if (notReturned.isEmpty) continue;
+      const stoppedAtLimit = !hasBudgetLeft();
+      if (stoppedAtLimit) this.#unread.push({ origin, versions: notReturned });
+      else this.#lacksVersions = true;
+    }
+    this.#stepsLeft--;
+    return this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
+  }
+
+  /** Returns the whole response: the dependencies, the changes, the empty versions, and a closing `repaired` frame. */
+  frames(): Frame[] {
+    const dependencyFrames: Frame[] = this.#isExact
+      ? []
+      : [{ kind: "repairing", dependencies: this.#database.dependencies() }];
+    const emptyFrames: Frame[] = this.#empties.length === 0 ? [] : [{ kind: "empty", empties: this.#empties }];
+    const isComplete = !this.#lacksVersions && this.#unread.length === 0;
+    return [...dependencyFrames, ...this.#frames, ...emptyFrames, { kind: "repaired", isComplete }];
+  }
+
+  /** Adds the result of one database read to the response. */
+  #add(changes: readonly Change[], { origin, versions: empty }: EmptyVersions): void {
+    const { frameBytesMax, spansMax } = this.#config;
+    for (const versions of splitBySpans(empty, spansMax)) this.#empties.push({ origin, versions });
+    for (const batch of packChanges(changes, frameBytesMax)) this.#frames.push({ kind: "changes", changes: batch });
+    for (const { body } of changes) this.#bytesLeft -= body.length;
+    // A change has its `chain` hash only if it is exactly as it was committed.
+    this.#isExact &&= empty.isEmpty && changes.every(({ chain }) => chain !== undefined);
   }
 }
 
@@ -107,4 +195,16 @@ function purgesAffecting(wants: readonly OriginRanges[], lastPurgedByWriter: Hea
     if (lowestWanted !== undefined && lowestWanted <= lastPurged) affecting.set(origin, lastPurged);
   }
   return affecting;
+}
+
+/** Splits versions into sets that the peer can decode. With `spansMax` 2, `1-3,5,8` becomes `1-3,5` and `8`. */
+function splitBySpans(versions: Ranges, spansMax: number): Ranges[] {
+  const parts: Ranges[] = [];
+  let rest = versions;
+  while (!rest.isEmpty) {
+    const part = rest.takeSpans(spansMax);
+    parts.push(part);
+    rest = rest.subtract(part);
+  }
+  return parts;
 }

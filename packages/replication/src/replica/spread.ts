@@ -1,13 +1,11 @@
 /**
- * Gets a write to the other members quickly. Each writer (origin) numbers its transactions (versions), and its latest
- * number is its head. Suppose that member A commits its version 8:
+ * Gets a write to the other members quickly. Suppose that member A commits its version 8:
  *
  *   push       A sends the change to the others (`pushOwn`, `onFlush`), in a large cluster through relays (`relay`).
  *   announce   If the push was skipped or may get lost, members tell their peers "A is at 8" (`onHeadsDue`).
  *   pull       A member that hears this and has only 7 waits briefly (`onHeads`), then asks for 8 (`onPullDue`).
  *
  * All this only reduces latency, because the periodic comparison in `reconciliation.ts` delivers every change anyway.
- * Methods return effects for the caller to perform. A `wake` effect sets the timer for `onFlush` or an `on…Due` method.
  */
 import {
   type Change,
@@ -24,10 +22,10 @@ import {
   Broadcast,
   type BroadcastStep,
   BusyDetector,
-  RateLimit,
   type Frame,
   HeadGossip,
   type OriginRanges,
+  RateLimit,
   SeenCache,
 } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
@@ -41,7 +39,7 @@ export interface OwnChange {
 }
 
 /** Versions to request from a member. */
-export interface GapRequest {
+interface GapRequest {
   readonly from: NodeId;
   readonly gaps: readonly OriginRanges[];
 }
@@ -49,12 +47,10 @@ export interface GapRequest {
 export class Spread {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig["gossip"];
-  /** Collects this member's changes into batches. */
   readonly #broadcast: Broadcast;
   /** Detects frequent commits. They are batched for longer, because each frame wakes every other member. */
   readonly #commits: BusyDetector;
   readonly #rateLimit: RateLimit;
-  /** Remembers which heads are to be announced, and which announced versions are to be pulled. */
   readonly #heads: HeadGossip;
   readonly #relayedVersions: SeenCache;
   #isOverLimit = false;

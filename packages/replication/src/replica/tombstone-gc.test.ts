@@ -53,9 +53,8 @@ test("a peer that requests forgotten versions is told so", () => {
   const theirs = `${B}${"1".repeat(16)}`;
   database.members = { ...database.members, copies: () => [database.origin, theirs] };
   database.forget(theirs, Ranges.of(1, 9));
-  const gc = new TombstoneGc(database, testAgentConfig);
   const heads = new Map([[theirs, 4]]);
-  const answerer = new RequestResponder(database, testAgentConfig, gc);
+  const answerer = new RequestResponder(database, testAgentConfig);
   const told = (to: NodeId, wants: OriginRanges[]) =>
     answerer
       .respondWithVersions(to, wants)

@@ -1,14 +1,14 @@
 /**
- * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * deletion must first be "stable": every member has it on disk, along with any write made before the deletion arrived.
+ * Decides when the database may purge tombstones. A deletion must first be "stable": every member has it on disk, along
+ * with any write made before the deletion arrived.
  *
- * Members therefore keep reporting their holdings, a version vector such as "versions 1 to 40 written by database A".
- * A round ends when all members have reported. If it finds stable versions, a purge is pending until `run` starts or
- * cancels it. Reports are counted by database id (`OriginId`), so a member with a new database has to report again.
+ * Members therefore keep reporting their holdings. A round ends when all members have reported. If it finds stable
+ * versions, a purge is pending until `run` starts or cancels it. Reports are counted by database id (`OriginId`), so a
+ * member with a new database has to report again.
  */
 import {
-  headsOf,
   type Heads,
+  headsOf,
   type Hlc,
   hlcFromMs,
   type Holdings,
@@ -22,13 +22,11 @@ import { Stability } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import { JOINED, type JoinState } from "../joining.js";
 import type { DatabasePort } from "../ports.js";
-import { ScanThrottle } from "./scan-throttle.js";
-import { SnapshotReaders } from "./snapshot-readers.js";
 
 /** How long members get to report a version, in disk-sync intervals. They report it only after syncing it to disk. */
 const SYNCS_PER_ROUND_MAX = 4;
 
-/** The versions that were on disk at one moment. `revision` is a counter that grows whenever the holdings change. */
+/** The versions that were on disk at one moment. */
 export interface DurableHoldings {
   readonly revision: number;
   readonly holdings: Holdings;
@@ -37,25 +35,22 @@ export interface DurableHoldings {
 export class TombstoneGc {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Collects the reports, and finds the stable versions. */
   readonly #stability: Stability;
   /** This member's own report: the versions that it has on disk. */
   #durable: DurableHoldings | undefined;
-  /** Limits how often `#durable` is updated, because each update scans the whole version vector. */
-  readonly #ownReportThrottle: ScanThrottle;
-  /** Limits how often a round ends, because ending a round also scans the whole version vector. */
-  readonly #roundThrottle: ScanThrottle;
+  #ownReportMs = -Infinity;
+  #roundEndedMs = -Infinity;
   /** A cache for `#databaseIdOf`. `copies` lists the members' database ids, and `byNode` indexes that list. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
-  /** The peers that are currently merging a snapshot, which has all of this member's rows. */
-  readonly #snapshotReaders: SnapshotReaders;
+  /** The peers that are downloading this replica's snapshot, each with the deadline for its next request. */
+  readonly #readUntilMs = new Map<NodeId, number>();
   /** The last round's result: each writer's highest stable version (`heads`), and the members' database ids then. */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
   #isPurgePending = false;
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
-  /** Says whether this agent is still joining. A purge at that time would force every member to merge its rows. */
+  /** A purge while this agent is joining would force every member to merge its rows. */
   readonly #joining: JoinState;
 
   constructor(database: DatabasePort, config: AgentConfig, joining = JOINED) {
@@ -63,14 +58,11 @@ export class TombstoneGc {
     this.#stability = new Stability(SYNCS_PER_ROUND_MAX * config.syncEveryMs);
     this.#database = database;
     this.#config = config;
-    this.#ownReportThrottle = new ScanThrottle(database, config);
-    this.#roundThrottle = new ScanThrottle(database, config);
-    this.#snapshotReaders = new SnapshotReaders(config);
   }
 
   /**
    * Ends the round if all members have reported, and tells the database which tombstones it may purge. Call it
-   * regularly. `isMerging` says whether this member is merging a snapshot of a peer's rows.
+   * regularly.
    */
   run(now: Now, isMerging = false): void {
     if (this.#durable === undefined) return; // No round can end without this member's own report.
@@ -78,7 +70,7 @@ export class TombstoneGc {
     this.noteHeld(self, this.#durable.holdings);
     const memberDatabaseIds = this.#database.members.copies();
     this.#endRoundIfOver(memberDatabaseIds, now);
-    this.#snapshotReaders.forgetExpired(now);
+    for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
 
     if (!this.#isPurgePending) return;
     if (!isSameList(memberDatabaseIds, this.#stable.copies)) {
@@ -88,17 +80,15 @@ export class TombstoneGc {
       return;
     }
 
-    // Leave the purge to a later call while this member is merging a peer's snapshot, or a peer is merging this
-    // member's snapshot, or this member is still joining.
-    const isPeerMerging = this.#snapshotReaders.isAnyReading;
+    const isPeerMerging = this.#readUntilMs.size > 0;
     if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
     this.#startPurge(this.#durable.holdings, now);
   }
 
   #endRoundIfOver(memberDatabaseIds: readonly OriginId[], now: Now): void {
-    if (this.#roundThrottle.isTooSoon(now) || !this.#stability.isRoundOver(memberDatabaseIds)) return;
-    this.#roundThrottle.noteScan(now);
+    if (this.#isTooSoonToScan(this.#roundEndedMs, now) || !this.#stability.isRoundOver(memberDatabaseIds)) return;
+    this.#roundEndedMs = now.monotonicMs;
     const stableHeads = this.#stability.tryEndRound(memberDatabaseIds, now);
     if (stableHeads === undefined) return;
     this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
@@ -115,6 +105,16 @@ export class TombstoneGc {
     const purgeBeforeIfVeryMany = timestampAgo(tombstoneTtlMinMs);
     const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
     this.#database.deletions.startPurge(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
+  }
+
+  /**
+   * Updating this member's report and ending a round both scan every origin that the cluster has ever had, so they get
+   * slower as hosts are replaced. Each origin beyond `wholeOriginsMax` adds `restPerOriginMs` to the pause.
+   */
+  #isTooSoonToScan(lastScanMs: number, { monotonicMs }: Now): boolean {
+    const { restPerOriginMs, gossip } = this.#config;
+    const excessOrigins = this.#database.held.size - gossip.wholeOriginsMax;
+    return monotonicMs - lastScanMs < excessOrigins * restPerOriginMs;
   }
 
   // The reports that make up a round.
@@ -147,9 +147,9 @@ export class TombstoneGc {
   /** Updates this member's own report. Call it when its versions, and all that they depend on, are on disk. */
   noteDurable(now: Now): void {
     const { held } = this.#database;
-    if (this.#durable?.revision === held.revision || this.#ownReportThrottle.isTooSoon(now)) return;
+    if (this.#durable?.revision === held.revision || this.#isTooSoonToScan(this.#ownReportMs, now)) return;
     this.#durable = { revision: held.revision, holdings: held.all() };
-    this.#ownReportThrottle.noteScan(now);
+    this.#ownReportMs = now.monotonicMs;
   }
 
   /**
@@ -162,8 +162,10 @@ export class TombstoneGc {
 
   /** Call it for each piece of a snapshot that a peer fetches. A purge would force the peer to restart its merge. */
   pauseUntilLastPiece(peer: NodeId, isLastPiece: boolean, now: Now): void {
-    if (isLastPiece) return this.#snapshotReaders.onFinished(peer);
-    this.#snapshotReaders.onRequest(peer, now);
+    if (isLastPiece) return void this.#readUntilMs.delete(peer);
+    // A peer that stays silent for as long as all its retries would take has abandoned its download.
+    const { mergeRetriesMax, gossip } = this.#config;
+    this.#readUntilMs.set(peer, now.monotonicMs + (mergeRetriesMax + 1) * gossip.wantTimeoutMs);
     this.#database.deletions.pause();
   }
 }

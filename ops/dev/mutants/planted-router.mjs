@@ -7,7 +7,7 @@ const RESOLVE = `${ROUTER}/resolve.test.ts`;
 export const PLANTED_ROUTER = [
   {
     name: "the old worker creates a machine again that has moved away",
-    file: "packages/database/src/write/authorize-row.ts",
+    file: "packages/database/src/write/local-writer.ts",
     from: "if (needsMoveCheck)",
     to: "if (false)",
     test: "packages/database/src/tables/moves.test.ts",

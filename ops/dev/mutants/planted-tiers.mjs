@@ -9,14 +9,14 @@ const AUDIT = `${SUMMARY}/publishing/index-audit.test.ts`;
 export const PLANTED_TIERS = [
   {
     name: "an index row published again with the same class keeps its old stamp",
-    file: `${STORE}/write/object-values.ts`,
+    file: `${STORE}/write/object-writes.ts`,
     from: "if (update.length === 0 && !evenIfUnchanged) return undefined;",
     to: "if (update.length === 0) return undefined;",
     test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },
   {
     name: "an app forgets its latest stamp with a row that a local write renames",
-    file: `${STORE}/write/write-row.ts`,
+    file: `${STORE}/write/version-writer.ts`,
     from: "recordIfAppChanged(row, hlc);",
     to: "",
     test: `${STORE}/rows/app-high.test.ts`,

@@ -193,16 +193,16 @@ export const PLANTED = [
   },
   {
     name: "a local write loses the values of unknown columns",
-    file: `${STORE}/write/write-row.ts`,
-    from: "tableRows.resetUnknownData(keyBytes, valuesToKeep);",
-    to: "tableRows.resetUnknownData(keyBytes);",
+    file: `${STORE}/write/version-writer.ts`,
+    from: "rows.resetUnknownData(keyBytes, row.unknownColumns);",
+    to: "rows.resetUnknownData(keyBytes);",
     test: SCHEMAS,
   },
   {
     name: "a local write resets hidden columns",
-    file: `${STORE}/write/object-values.ts`,
-    from: "hasLeftSchema ? (current?.values[i] ?? defaultValue)",
-    to: "hasLeftSchema ? defaultValue",
+    file: `${STORE}/write/object-writes.ts`,
+    from: "isHidden ? (current?.values[i] ?? defaultValue)",
+    to: "isHidden ? defaultValue",
     test: `${STORE}/migration/destructive-schemas.test.ts`,
   },
   {

@@ -77,7 +77,10 @@ export function unreplacedUnknownColumns(
   });
 }
 
-/** Decides whether a write must give the row a new timestamp even though it changes no value. */
+/**
+ * Decides whether a write must give the row a new timestamp even though it changes no value. A host that replaces
+ * another under the same worker name takes over the old host's rows by writing them again.
+ */
 export type NeedsStamp = (
   rows: TableRows,
   key: readonly SqlValue[],

@@ -1,18 +1,18 @@
 /**
- * Runs a user's SQL statements, and works out which rows they have changed. Triggers (`Capture`) report the touched
- * keys, and each of those rows is then read once and compared with its previous hash. Rows that really changed are
- * returned as pending rows, which the caller gives a timestamp and replicates.
+ * Runs a user's SQL statements, and works out which of the touched rows have really changed. For example,
+ * `UPDATE t SET n = n` touches every row, but leaves nothing to replicate. The SQL has already overwritten the old
+ * values, so each row is read once, and compared with the hash in its previous clock.
  */
-import { AppError, type Statement } from "@patina/base";
-import type { Capture } from "./capture.js";
+import { AppError, must, type Statement } from "@patina/base";
 import type { Origins } from "../log/origins.js";
-import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
-import type { TableRows } from "../rows/rows.js";
+import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
+import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
+import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
+import { encodeState } from "../rows/state-codec.js";
 import { assertUnicode } from "../rows/unicode.js";
 import { bindable } from "../sql/parameters.js";
+import type { Capture, TouchedRow } from "./capture.js";
 import type { StatementCache } from "./statement-cache.js";
-import { TouchedRowReader } from "./touched-row-reader.js";
-import type { TouchedRow } from "./touched-rows.js";
 import type { WriteCounter } from "./write-counter.js";
 
 /**
@@ -31,9 +31,10 @@ interface Budget {
 export class CapturedWrites {
   readonly #capture: Capture;
   readonly #statements: StatementCache;
-  readonly #rowReader: TouchedRowReader;
+  readonly #origins: Pick<Origins, "originOf">;
+  readonly #tables: ReadonlyMap<string, TableRows>;
+  readonly #needsStamp: NeedsStamp;
 
-  /** `needsStamp` selects the touched rows that must be returned even if their values have not changed. */
   constructor(
     capture: Capture,
     statements: StatementCache,
@@ -43,7 +44,9 @@ export class CapturedWrites {
   ) {
     this.#capture = capture;
     this.#statements = statements;
-    this.#rowReader = new TouchedRowReader(origins, tables, needsStamp);
+    this.#origins = origins;
+    this.#tables = tables;
+    this.#needsStamp = needsStamp;
   }
 
   /** Call it before a transaction begins. */
@@ -89,9 +92,118 @@ export class CapturedWrites {
         const message = `the transaction changes more than ${READ_BYTES_MAX} bytes of rows`;
         throw new AppError("transaction-too-large", message, { hint: "Split it into smaller transactions." });
       }
-      const row = this.#rowReader.readIfChanged(it);
+      const row = this.#readIfChanged(it);
       bytes += row?.state?.length ?? 0;
       return row ?? [];
     });
   }
+
+  /** Returns the changed row, or undefined if nothing changed. It also repairs columns that a REPLACE has reset. */
+  #readIfChanged(touched: TouchedRow): PendingRow | undefined {
+    const { table, key, keyBytes } = touched;
+    const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
+    const rowNow = rows.read(key, keyBytes);
+    if (rowNow === undefined) return pendingDeletion(rows, touched);
+    return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, rowNow));
+  }
+
+  #pendingUpsert(rows: TableRows, touched: TouchedRow, rowNow: StoredRow): PendingRow | undefined {
+    const { table, key, keyBytes } = touched;
+    const { values } = rowNow;
+    const oldMetadata = rowBeforeSql(rows, touched, rowNow);
+
+    const unknownColumns = unreplacedUnknownColumns(rows.table, values, rowNow.unknownColumns);
+    rows.assertValidUtf8(key, values);
+    const encodedValues = encodeState(rows.table, values, unknownColumns);
+
+    const oldClock = oldMetadata?.clock;
+    const hasSameHash = oldClock !== undefined && isUnchanged(this.#origins, table, keyBytes, oldClock, encodedValues);
+    if (hasSameHash && !this.#needsStamp(rows, key, { values, clock: oldClock })) {
+      // There is nothing to replicate. If a REPLACE or a change of key has overwritten the clock, write it back.
+      const hasLostClock = rowNow.clock?.hash !== oldClock.hash;
+      if (hasLostClock) rows.setClock(key, oldClock);
+      return undefined;
+    }
+    return pendingRow(rows, touched, oldMetadata, { state: encodedValues, values, unknownColumns });
+  }
+}
+
+function pendingDeletion(rows: TableRows, touched: TouchedRow): PendingRow | undefined {
+  const oldMetadata = rowBeforeSql(rows, touched, undefined);
+  if (oldMetadata === undefined) return undefined; // The transaction created the row, and deleted it again.
+  return pendingRow(rows, touched, oldMetadata, { state: undefined, values: undefined, unknownColumns: [] });
+}
+
+function pendingRow(
+  rows: TableRows,
+  { key, keyBytes }: TouchedRow,
+  oldMetadata: RowBeforeSql | undefined,
+  newRow: Pick<PendingRow, "state" | "values" | "unknownColumns">,
+): PendingRow {
+  // A new row may reuse the key of a deleted one.
+  const tombstone = oldMetadata === undefined ? rows.tombstone(keyBytes) : undefined;
+  return {
+    rows,
+    key,
+    keyBytes,
+    before: oldMetadata?.clock,
+    state: newRow.state,
+    values: newRow.values,
+    unknownColumns: newRow.unknownColumns,
+    todo: "stamp", // The SQL has already written the values, so only the timestamp is left to set.
+    hlc: undefined,
+    epoch: oldMetadata?.clock.epoch ?? tombstone?.epoch ?? 0, // The count of owner changes survives even a deletion.
+    hasTombstone: tombstone !== undefined,
+    appBefore: oldMetadata?.app,
+    ownerBefore: oldMetadata?.owner,
+  };
+}
+
+/**
+ * A hidden column must keep its data, but SQLite's REPLACE resets every column that the statement does not name. This
+ * writes the saved values back, and returns the row with them.
+ */
+function restoreHiddenColumns(rows: TableRows, touched: TouchedRow, row: StoredRow): StoredRow {
+  const { key, hiddenBefore, isMovedHere } = touched;
+  if (hiddenBefore === undefined) return row;
+  if (isMovedHere) return row; // This is another row, whose key the SQL has changed to this one.
+  // There is one saved value for each hidden column, in the order of the table's columns.
+  const remaining = [...hiddenBefore];
+  const values = rows.table.values.map(({ isHidden }, i) => (isHidden ? remaining.shift() : row.values[i]) ?? null);
+  const changed = changedColumns(row.values.slice(0, values.length), values);
+  // `UNSTAMPED` is a placeholder: such a row gets its timestamp later in this transaction.
+  if (changed.length > 0) rows.update(key, changed, values, row.clock ?? UNSTAMPED);
+  return { ...row, values };
+}
+
+/** The old hash detects a change, the old owner authorises the write, and the old app is affected by it too. */
+interface RowBeforeSql {
+  readonly clock: HashedClock;
+  readonly app: string | undefined;
+  readonly owner: string | undefined;
+}
+
+/**
+ * Returns the row's old metadata, or undefined for a new row. Triggers have saved whatever the SQL may have
+ * overwritten, and the rest is still in the row. `rowNow` is undefined if the SQL deleted the row.
+ */
+function rowBeforeSql(rows: TableRows, touched: TouchedRow, rowNow: StoredRow | undefined): RowBeforeSql | undefined {
+  const { key, keyBytes, appBefore, ownerBefore } = touched;
+  // A row without a clock looks new. However, a peer may have sent a row with this key that did not fit the local
+  // schema. Such an "unknown" row waits in a side table, and counts as the previous row.
+  const unknownRow = rowNow?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
+  const clock = previousClock(touched, rowNow) ?? unknownRow?.clock;
+
+  const app = appBefore === undefined ? rows.appOf(key, rowNow?.values) : appBefore.app;
+  const storedOwner = unknownRow === undefined ? rows.ownerOf(rowNow?.values) : rows.ownerOfUnknown(unknownRow);
+  const owner = ownerBefore === undefined ? storedOwner : ownerBefore.owner;
+  return clock === undefined ? undefined : { clock, app, owner };
+}
+
+function previousClock(touched: TouchedRow, rowNow: StoredRow | undefined): HashedClock | undefined {
+  // If the SQL removed the row that had this key, a trigger has saved its clock.
+  if (touched.removedClock !== undefined) return touched.removedClock;
+  // An UPDATE leaves the old clock in the row. The exception is a changed key (`isMovedHere`). After
+  // `SET id = 2 WHERE id = 1`, row 2 carries the clock of row 1, and has no previous clock of its own.
+  return touched.isMovedHere ? undefined : rowNow?.clock;
 }

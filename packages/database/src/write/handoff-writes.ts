@@ -5,13 +5,13 @@
  */
 import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { tableNamed } from "./object.js";
 import type { Owners } from "../owners/ownership.js";
-import { unreplacedUnknownColumns, type PendingRow } from "../rows/pending-row.js";
+import { type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
 import { encodeKey, rowId } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
 import { changedColumns, type TableRows } from "../rows/rows.js";
+import { encodeState } from "../rows/state-codec.js";
 import { assertKeyText, assertUnicode } from "../rows/unicode.js";
+import { tableNamed } from "./object.js";
 
 export class HandoffWrites {
   readonly #owners: Owners;
@@ -20,10 +20,7 @@ export class HandoffWrites {
     this.#owners = owners;
   }
 
-  /**
-   * A `Handoff` is a hand-over or a claim. Throws `row-absent`, `table-unknown`, or `bad-request` for a table without
-   * owners or an invalid key.
-   */
+  /** Throws `row-absent`, `table-unknown`, or `bad-request` for a table without owners or an invalid key. */
   *prepareRows(
     db: Database,
     handoffs: readonly Handoff[],
@@ -68,8 +65,6 @@ export class HandoffWrites {
     const isContested = isClaim && this.#owners.conflictLog.isContested(db, table.name, keyBytes, clockBefore.epoch);
     if (update.length === 0 && !isContested) return undefined;
 
-    // Keep the values that peers have sent but that do not fit this agent's schema. If the owner's column had such a
-    // value, the new owner replaces it.
     const unknownColumns = unreplacedUnknownColumns(table, values, current.unknownColumns);
     const app = rows.appOf(key, current.values);
     return {
@@ -79,13 +74,13 @@ export class HandoffWrites {
       before: clockBefore,
       values,
       unknownColumns,
-      epoch: clockBefore.epoch, // The epoch counts changes of owner. The ownership rules raise it afterwards.
-      hlc: undefined, // The row gets the timestamp of its transaction.
+      epoch: clockBefore.epoch, // The ownership rules raise it afterwards.
+      hlc: undefined,
       hasTombstone: false,
       state: encodeState(table, values, unknownColumns),
       appBefore: app,
       ownerBefore: rows.ownerOf(current.values),
-      todo: { update }, // The columns that the writer must still update in the table.
+      todo: { update },
       ...(isClaim ? { isClaim } : {}),
     };
   }

@@ -1,31 +1,49 @@
 /**
  * Prepares local writes of whole objects, which give a row as column names and values instead of SQL. The keys are
  * known in advance, so no triggers are needed to find the affected rows. Each row is read once and compared with the
- * object. Only rows that change are returned, as "pending" rows for the caller to store and replicate.
+ * object. Only rows that change are returned.
  *
  * A write may bring an explicit timestamp (`stamp`). For example, a region publishes its apps to the global index with
- * its own timestamps, so that a delayed update cannot undo a later one.
+ * its own timestamps, so that a delayed update cannot undo a later one. Suppose that the row was last written or
+ * deleted at time 10:
+ *
+ *   stamp 9    the write is skipped
+ *   stamp 10   the write is a repair: if its values differ, it is stored at 11, so that it wins everywhere
+ *   stamp 12   the row takes the timestamp even if its values stay the same, so that delayed older writes lose
  */
-import type { Hlc, HlcClock, RowWrite } from "@patina/base";
-import { tagAt } from "./object.js";
+import { type Hlc, type HlcClock, must, type RowWrite, type SqlValue } from "@patina/base";
 import type { Origins } from "../log/origins.js";
-import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
-import type { Clock, HashedClock } from "../rows/row-clock.js";
-import type { StoredRow, TableRows } from "../rows/rows.js";
-import { isRepair, losesTo } from "./explicit-stamps.js";
-import { checkConditions } from "./object-conditions.js";
-import { type Target, targetOf, targetsOf } from "./object-targets.js";
-import { type NewValues, stageDeletion, stageValues } from "./object-values.js";
+import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
+import { type Clock, type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
+import { encodeKey, rowId } from "../rows/row-codec.js";
+import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
+import { encodeState } from "../rows/state-codec.js";
+import { assertKeyText, notUnicode } from "../rows/unicode.js";
+import { isStoredAsIs } from "../tables/affinity.js";
+import type { Table } from "../tables/layout.js";
+import { checkCondition, columnUnknown, keyMissing, tableNamed, tagAt } from "./object.js";
+import { typedRow } from "./typed-values.js";
 
 const NO_EXPLICIT_TIME = { hlc: undefined, isLaterThanRow: false } as const;
+
+/**
+ * A write and its row, with the key as the table stores it. For example, `{ id: 5 }` and `{ id: "5" }` have the same
+ * target if `id` is a TEXT column.
+ */
+interface Target {
+  readonly write: RowWrite;
+  readonly rows: TableRows;
+  readonly key: readonly SqlValue[];
+  readonly keyBytes: Uint8Array;
+  /** All writes to this row, if there are several. Every condition is checked, but only `write` is stored. */
+  readonly allWrites?: readonly RowWrite[];
+}
+
+type NewValues = Pick<PendingRow, "values" | "unknownColumns" | "state" | "todo">;
 
 export class ObjectWrites {
   readonly #clock: HlcClock;
   readonly #origins: Origins;
-  /**
-   * Whether a row needs a new timestamp even if its values stay the same. A host that replaces another under the same
-   * worker name takes over the old host's rows by writing them again.
-   */
   readonly #needsStamp: NeedsStamp;
 
   constructor(clock: HlcClock, origins: Origins, needsStamp: NeedsStamp) {
@@ -84,7 +102,7 @@ export class ObjectWrites {
       unknownColumns: after.unknownColumns,
       todo: after.todo,
       hlc: explicitTime.hlc,
-      epoch: write.stamp?.epoch ?? lastWriteOrDeletion?.epoch ?? 0, // The epoch counts the row's changes of owner.
+      epoch: write.stamp?.epoch ?? lastWriteOrDeletion?.epoch ?? 0,
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
@@ -113,21 +131,166 @@ export class ObjectWrites {
   }
 }
 
+/** The flag, if any, that lets the write take another worker's row over, or act on that worker's behalf. */
+function ownershipOverride({ claim, asOwner }: RowWrite): Pick<PendingRow, "isClaim" | "asOwner"> | undefined {
+  if (claim === true) return { isClaim: claim };
+  return asOwner && { asOwner };
+}
+
+// Which row an object writes, and whether its conditions hold.
+
+/**
+ * Reduces the writes to one per row, because a change can hold only one state of a row. The last write wins, unless it
+ * has an older explicit timestamp.
+ */
+function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Iterable<Target> {
+  if (writes.length === 1) return writes.map((write) => targetOf(write, tables));
+  const targets = new Map<string, Target>();
+  const writesByRow = new Map<string, RowWrite[]>();
+  for (const write of writes) {
+    const target = targetOf(write, tables);
+    const id = rowId(write.table, target.keyBytes);
+    const earlier = targets.get(id);
+    if (earlier === undefined) {
+      targets.set(id, target);
+      continue;
+    }
+    const allWrites = writesByRow.get(id) ?? [earlier.write];
+    writesByRow.set(id, allWrites);
+    allWrites.push(write);
+    const winner = hasOlderStamp(write, earlier.write) ? earlier : target;
+    targets.set(id, { ...winner, allWrites });
+  }
+  return targets.values();
+}
+
+export function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
+  const rows = tableNamed(sent.table, tables);
+  const { table } = rows;
+  const write = sent.typed === true ? typedRow(sent, table) : sent;
+  const { values } = write;
+  for (const column of Object.keys(values)) {
+    if (!table.writable.has(column)) throw columnUnknown(table, column);
+  }
+  const given = table.key.map((column) => {
+    const value = valueIn(values, column, null);
+    if (value === null) throw keyMissing(table, column);
+    return value;
+  });
+  assertKeyText(given);
+  const key = rows.storedKey(given);
+  return { write, rows, key, keyBytes: encodeKey(key) };
+}
+
+/** A column's value, which may be null; `absent` if the object does not have the column. */
+function valueIn<T>(values: RowWrite["values"], column: string, absent: T): SqlValue | T {
+  const value = Object.hasOwn(values, column) ? values[column] : undefined;
+  return value === undefined ? absent : value;
+}
+
+/**
+ * Throws if a condition fails. If a transaction writes the same row several times, `allWrites` lists those writes. Only
+ * one of them is stored, but each is checked against the row as the previous one would leave it.
+ */
+function checkConditions(target: Target, current: StoredRow | undefined, origins: Origins): void {
+  if (target.allWrites === undefined && target.write.condition === undefined) return;
+  let exists = current !== undefined;
+  let tag = tagAt(current?.clock, origins);
+  for (const write of target.allWrites ?? [target.write]) {
+    if (write.condition !== undefined) checkCondition(write, write.condition, exists, tag);
+    exists = write.deleted !== true;
+    tag = undefined; // An interim state has no tag.
+  }
+}
+
+// Explicit timestamps.
+
+type RowStamp = { readonly epoch: number; readonly hlc: Hlc };
+
+/** Whether the write is skipped, because the row has changed after its explicit timestamp or after `unlessAfter`. */
+function losesTo({ stamp, unlessAfter }: RowWrite, lastStamp: RowStamp): boolean {
+  if (stamp !== undefined && isOlder(stamp, lastStamp)) return true;
+  return unlessAfter !== undefined && lastStamp.hlc > unlessAfter;
+}
+
 /** Returns the explicit timestamp to store (`hlc`), and whether the client sent a later timestamp than the row has. */
 function explicitTimeOf(
   write: RowWrite,
   rowTimestamp: Clock | undefined,
 ): { readonly hlc: Hlc | undefined; readonly isLaterThanRow: boolean } {
   if (write.stamp === undefined) return NO_EXPLICIT_TIME;
-  // A client repairs a row by sending the row's own timestamp, say 10. The repair is stored at 11, so that it wins on
-  // every replica. `isLaterThanRow` stays false, so that a repair which changes no value is skipped.
+  // `isLaterThanRow` stays false, so that a repair which changes no value is skipped.
   if (isRepair(write, rowTimestamp)) return { hlc: write.stamp.hlc + 1n, isLaterThanRow: false };
   // `#prepareRow` has already skipped writes with an earlier timestamp, so this timestamp is later than the row's.
   return { hlc: write.stamp.hlc, isLaterThanRow: true };
 }
 
-/** The flag, if any, that lets the write take another worker's row over, or act on that worker's behalf. */
-function ownershipOverride({ claim, asOwner }: RowWrite): Pick<PendingRow, "isClaim" | "asOwner"> | undefined {
-  if (claim === true) return { isClaim: claim };
-  return asOwner && { asOwner };
+/** Whether the write has exactly the timestamp that the row has already. */
+function isRepair({ stamp }: RowWrite, lastStamp: RowStamp | undefined): boolean {
+  if (stamp === undefined || lastStamp === undefined) return false;
+  return stamp.epoch === lastStamp.epoch && stamp.hlc === lastStamp.hlc;
+}
+
+function hasOlderStamp(write: RowWrite, other: RowWrite): boolean {
+  if (write.stamp === undefined || other.stamp === undefined) return false;
+  return isOlder(write.stamp, other.stamp);
+}
+
+function isOlder(stamp: RowStamp, than: RowStamp): boolean {
+  return stamp.epoch !== than.epoch ? stamp.epoch < than.epoch : stamp.hlc < than.hlc;
+}
+
+// The row's new values.
+
+/**
+ * Returns the row's new values, or undefined if they equal the stored ones. `evenIfUnchanged` returns equal values too,
+ * for a row that only needs a new timestamp. If SQLite may convert a value, this function already writes to the table.
+ */
+function stageValues(
+  origins: Origins,
+  { write, rows, key, keyBytes }: Target,
+  current: StoredRow | undefined,
+  oldClock: HashedClock | undefined,
+  evenIfUnchanged: boolean,
+): NewValues | undefined {
+  const { table } = rows;
+  const wantedValues: SqlValue[] = [];
+  let needsNoConversion = true;
+  for (let i = 0; i < table.values.length; i++) {
+    const { name, defaultValue, affinity, isHidden } = must(table.values[i], "a column");
+    // A column that has left the schema keeps its value. Any other column that the object omits gets its default.
+    const value = isHidden ? (current?.values[i] ?? defaultValue) : valueIn(write.values, name, defaultValue);
+    if (typeof value === "string" && !value.isWellFormed()) throw notUnicode(`${table.name}.${name}`, name);
+    needsNoConversion &&= isStoredAsIs(value, affinity);
+    wantedValues.push(value);
+  }
+  if (needsNoConversion) return compareInMemory(table, current, wantedValues, evenIfUnchanged);
+
+  // SQLite may convert a value, such as 5 to '5' in a TEXT column. To learn the result, write the row under its old
+  // clock, read it back, and compare it with the old hash.
+  rows.upsert(key, wantedValues, oldClock ?? UNSTAMPED);
+  const written = must(rows.read(key, keyBytes), "a row just written");
+  const unknownColumns = unreplacedUnknownColumns(table, written.values, written.unknownColumns);
+  const state = encodeState(table, written.values, unknownColumns);
+  const hasSameHash = oldClock !== undefined && isUnchanged(origins, table, keyBytes, oldClock, state);
+  if (hasSameHash && !evenIfUnchanged) return undefined;
+  return { state, values: written.values, unknownColumns, todo: "stamp" };
+}
+
+function compareInMemory(
+  table: Table,
+  current: StoredRow | undefined,
+  values: readonly SqlValue[],
+  evenIfUnchanged: boolean,
+): NewValues | undefined {
+  if (current === undefined) return { state: encodeState(table, values), values, unknownColumns: [], todo: "insert" };
+  const update = changedColumns(current.values, values);
+  if (update.length === 0 && !evenIfUnchanged) return undefined;
+  const unknownColumns = unreplacedUnknownColumns(table, values, current.unknownColumns);
+  return { state: encodeState(table, values, unknownColumns), values, unknownColumns, todo: { update } };
+}
+
+/** If the table has no such row, only the tombstone's timestamp has to be written. */
+function stageDeletion(current: StoredRow | undefined): NewValues {
+  return { state: undefined, values: undefined, unknownColumns: [], todo: current === undefined ? "stamp" : "delete" };
 }

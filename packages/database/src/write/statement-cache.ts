@@ -5,16 +5,16 @@
  */
 import { AppError, must, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import type { DatabaseLimits } from "../sqlite/limits.js";
-import { assertShortSql } from "../sqlite/text-limit.js";
-import { rewriteWrite } from "../sql/write-statement.js";
 import { assertUnicode } from "../rows/unicode.js";
+import { rewriteWrite } from "../sql/write-statement.js";
+import type { DatabaseLimits } from "../sqlite/limits.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
+import { assertShortSql } from "../sqlite/text-limit.js";
 import type { Table } from "../tables/layout.js";
 import { TypedStatements } from "./typed-values.js";
 import { type CountedSql, tooCostly, type WriteCounter } from "./write-counter.js";
 
-export interface CompiledWrite {
+interface CompiledWrite {
   readonly compiled: PreparedStatement<unknown[]>;
   /** The table that it writes. */
   readonly table: Table;

@@ -9,20 +9,38 @@
 import { AppError, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
-import { quoteName } from "../sql/tokens.js";
-import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
+import { createTableAccessors } from "../rows/rows.js";
+import { UnknownColumns } from "../rows/unknown-columns.js";
+import { UnknownRows } from "../rows/unknown-rows.js";
+import { foldName, quoteName } from "../sql/tokens.js";
 import { defaultDatabaseLimits as limits } from "../sqlite/limits.js";
 import { sqlError, transactionError } from "../sqlite/sqlite-error.js";
+import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
+import { tablesOf } from "../tables/hidden.js";
 import { readMeta, type Table } from "../tables/layout.js";
+import { parseSchema } from "../tables/schema.js";
 import { SHARED_NAMES } from "../tables/workers.js";
+import { Capture } from "./capture.js";
+import { CapturedWrites } from "./captured-writes.js";
 import { checkLimits } from "./size-limits.js";
-import { createTrialRecorder, type TrialRecorder } from "./trial-recorder.js";
+import { StatementCache } from "./statement-cache.js";
+
+/**
+ * The statement cache is kept small. Only the garbage collector frees a compiled statement, and it is slow to collect
+ * statements that have lived in a large cache for a while.
+ */
+const CACHED_MAX = 16;
 
 export interface TrialResult {
   /** Simple writes by key that have the same effect as the user's SQL. */
   readonly statements: readonly Statement[];
   /** One entry for each of the user's statements. */
   readonly rowsAffected: readonly number[];
+}
+
+interface TrialRecorder {
+  readonly triggers: Capture;
+  readonly executor: CapturedWrites;
 }
 
 export class TrialRunner {
@@ -50,15 +68,13 @@ export class TrialRunner {
       throw transactionError(thrown);
     }
     try {
-      const { pending: changedRows, rowsAffected } = executor.run(statements);
-      checkLimits(changedRows, limits);
-      return { statements: changedRows.map(writeByKey), rowsAffected };
+      const { pending, rowsAffected } = executor.run(statements);
+      checkLimits(pending, limits);
+      return { statements: pending.map(writeByKey), rowsAffected };
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
     } finally {
       if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
-      // The first trial on a table creates the triggers that record its changed rows. The rollback has removed those
-      // triggers too, so recreate them for later trials.
       triggers.recreateRolledBackTriggers();
     }
   }
@@ -85,6 +101,31 @@ export class TrialRunner {
     this.#sharedNames ??= new Set(this.#db.prepare(SHARED_NAMES).pluck().all());
     return this.#sharedNames.has(worker);
   };
+}
+
+/** This process shares only the database file with the agent, so the schema is read from the file. */
+function createTrialRecorder(db: Database, includesUnchangedRow: NeedsStamp): TrialRecorder {
+  const schema = parseSchema(readMeta(db, "schema") ?? "");
+  const tableNames = new Set(schema.tables.map(({ name }) => name));
+  const userTables = tablesOf(db, schema).filter(({ name }) => tableNames.has(name));
+  const triggers = new Capture(db, userTables, limits.touchesMax);
+  const statementCache = smallStatementCache(db, userTables);
+
+  const selectOrigin = db.prepare<[number], string>("SELECT origin FROM _patina_origins WHERE idx = ?").pluck();
+  const origins = { originOf: (index: number) => selectOrigin.get(index) ?? "" };
+
+  // Replicated columns and rows that do not fit the schema are stored separately. The agent may receive such data
+  // between two trials, so it is looked up for every table, and not only for those that have some now.
+  const dataOutsideSchema = { columns: new UnknownColumns(db, tableNames), rows: new UnknownRows(db, tableNames) };
+  const rowsByTable = createTableAccessors(db, userTables, dataOutsideSchema);
+
+  const executor = new CapturedWrites(triggers, statementCache, origins, rowsByTable, includesUnchangedRow);
+  return { triggers, executor };
+}
+
+function smallStatementCache(db: Database, tables: readonly Table[]): StatementCache {
+  const byName = new Map(tables.map((table) => [foldName(table.name), table]));
+  return new StatementCache(db, (name) => byName.get(foldName(name)), { ...limits, statementsCachedMax: CACHED_MAX });
 }
 
 /** Builds the statement that gives one row the state that the trial left. Undefined `values` mean a deletion. */

@@ -12,18 +12,20 @@
 import { AppError, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { type CheapWrites, COPIED_BYTES_MAX, sizeOf } from "../sql/cheap-writes.js";
-import { isWord, tokenize } from "../sql/tokens.js";
+import { foldName, isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
-import {
-  COUNT_UNCHANGED_BYTES,
-  COUNT_ROW,
-  COUNT_VALUE_BYTES,
-  COUNT_STATEMENT_BYTES,
-  withCounts,
-} from "./counting-sql.js";
 
 /** Rows that one statement may visit, whether it changes them or not. */
 export const VISITS_MAX = 1000;
+
+/** Counts one visited row, and the bytes of the statement's text and parameters. */
+const COUNT_ROW = "_patina_visit";
+/** Counts the bytes of the statement's text and parameters, but no row. */
+const COUNT_STATEMENT_BYTES = "_patina_weigh_given";
+/** Counts the bytes of one stored value that the statement names. */
+const COUNT_VALUE_BYTES = "_patina_weigh";
+/** Counts the bytes of an updated row's other values. */
+const COUNT_UNCHANGED_BYTES = "_patina_rewrite";
 
 /**
  * The steps of a query plan that evaluate the counting functions for every row that they visit. MULTI-INDEX OR is
@@ -54,16 +56,12 @@ export class WriteCounter {
   constructor(db: Database, cheap: CheapWrites) {
     this.#db = db;
     this.#cheap = cheap;
-    // Counts a visited row. The statement's literals and parameters may be copied into every row, so they count too.
     db.function(COUNT_ROW, () => {
       if (++this.#visits > VISITS_MAX) throw tooCostly(`visits more than ${VISITS_MAX} rows`);
       return this.#addBytes(this.#copies * this.#statementBytes);
     });
-    // For each row that an upsert updates: the literals and parameters, without counting a visit.
     db.function(COUNT_STATEMENT_BYTES, () => this.#addBytes(this.#copies * this.#statementBytes));
-    // For each stored value that the statement names: the copies of that value.
     db.function(COUNT_VALUE_BYTES, (length: unknown) => this.#addBytes(this.#copies * Number(length)));
-    // For each updated row: its other columns, which are written again once.
     db.function(COUNT_UNCHANGED_BYTES, { varargs: true }, (...lengths: unknown[]) =>
       this.#addBytes(lengths.reduce((sum: number, length) => sum + Number(length), 0)),
     );
@@ -131,4 +129,109 @@ function assertCountedPlan(explain: ExplainStatement, values: readonly unknown[]
 
 export function tooCostly(what: string): AppError {
   return new AppError("sql-deadline", `a statement ${what}, so it cannot run in the agent's own thread`);
+}
+
+// Rewriting a statement.
+
+/**
+ * Gives every UPDATE and DELETE a counting WHERE clause, including the DO UPDATE of an upsert. For example,
+ * `DELETE FROM t WHERE b = ?` becomes:
+ *
+ *   DELETE FROM t WHERE _patina_visit() AND _patina_weigh(octet_length(b)) AND (b = ?)
+ */
+function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
+  const lengths = columnLengths(tokens, table);
+  let rewritten = "";
+  let copiedUpTo = 0;
+  for (const clause of findWhereClauses(sql, tokens)) {
+    rewritten += `${sql.slice(copiedUpTo, clause.start)} WHERE ${countingCondition(clause, tokens, lengths)} `;
+    copiedUpTo = clause.end;
+  }
+  return rewritten + sql.slice(copiedUpTo);
+}
+
+function countingCondition(clause: WhereClause, tokens: readonly Token[], lengths: ColumnLengths): string {
+  const { verb, isUpsert, userCondition } = clause;
+  const terms: string[] = [];
+
+  if (!isUpsert) {
+    // The statement may scan any number of rows, and may copy its text and parameters for each row.
+    terms.push(`${COUNT_ROW}()`);
+  } else if (givesValuesAfter(verb, tokens)) {
+    // An upsert visits only the rows that it lists. But `DO UPDATE SET a = ?` still copies a value for each row.
+    terms.push(`${COUNT_STATEMENT_BYTES}()`);
+  }
+
+  // Each named column needs its own term, because SQLite first runs the terms that an index can answer. With an index
+  // on `b`, the user's condition on `b` would run before a combined term for `a` and `b`. If that condition rejected a
+  // row, SQLite would have read `b` without counting its bytes.
+  for (const length of lengths.named) terms.push(`${COUNT_VALUE_BYTES}(${length})`);
+
+  if (userCondition !== undefined) terms.push(`(${userCondition})`);
+
+  // An UPDATE writes the whole of a matching row again, so count its other columns too.
+  if (isWord(verb, "UPDATE")) terms.push(`${COUNT_UNCHANGED_BYTES}(${lengths.others.join()})`);
+  return terms.join(" AND ");
+}
+
+function givesValuesAfter(verb: Token, tokens: readonly Token[]): boolean {
+  const valueKinds = ["parameter", "string", "blob"];
+  return tokens.some(({ kind, start }) => start > verb.start && valueKinds.includes(kind));
+}
+
+interface WhereClause {
+  /** The word UPDATE or DELETE to which the clause belongs. */
+  readonly verb: Token;
+  readonly isUpsert: boolean;
+  /** The text after WHERE, or undefined if the user wrote no WHERE. */
+  readonly userCondition: string | undefined;
+  /** The clause's offsets in the SQL. If there is no WHERE, both are the offset at which it would go. */
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Returns one clause for an UPDATE or DELETE, and one for each DO UPDATE of an upsert. */
+function findWhereClauses(sql: string, tokens: readonly Token[]): WhereClause[] {
+  const outsideParentheses = tokens.filter(({ depth }) => depth === 0);
+  const clauses: WhereClause[] = [];
+  for (const [at, verb] of outsideParentheses.entries()) {
+    if (!isWord(verb, "UPDATE", "DELETE")) continue;
+    const action = actionFrom(outsideParentheses, at);
+    const end = action.at(-1)?.end ?? verb.end;
+    const where = action.find((token) => isWord(token, "WHERE"));
+    const userCondition = where === undefined ? undefined : sql.slice(where.end, end);
+    const isUpsert = at > 0; // Only in `INSERT … DO UPDATE` is the verb not the first word.
+    clauses.push({ verb, isUpsert, userCondition, start: where?.start ?? end, end });
+  }
+  return clauses;
+}
+
+/** The tokens from the UPDATE or DELETE at `start` up to the next ON CONFLICT, ORDER BY or LIMIT, or to the end. */
+function actionFrom(tokens: readonly Token[], start: number): Token[] {
+  const nextClauseAt = tokens.findIndex((token, i) => i > start && isWord(token, "ON", "ORDER", "LIMIT"));
+  return nextClauseAt === -1 ? tokens.slice(start) : tokens.slice(start, nextClauseAt);
+}
+
+interface ColumnLengths {
+  /** An expression for each column that the statement names, and so may copy several times. */
+  readonly named: readonly string[];
+  /** The same for all other columns, which an UPDATE copies once when it writes the row again. */
+  readonly others: readonly string[];
+}
+
+function columnLengths(statement: readonly Token[], table: Table): ColumnLengths {
+  const namesInStatement = new Set(statement.map((token) => foldName(nameOf(token) ?? "")));
+  const isNamed = (column: string): boolean => namesInStatement.has(foldName(column));
+  const namedGenerated = table.generated.filter(isNamed);
+  // Naming a generated column counts as naming all ordinary columns, since it may use any of them.
+  const namedOrdinary = namedGenerated.length > 0 ? table.insertColumns : table.insertColumns.filter(isNamed);
+  const named = new Set([...namedOrdinary, ...namedGenerated]);
+  const allColumns = [...table.key, ...table.values.map(({ column }) => column)];
+  const others = allColumns.filter((column) => !named.has(column));
+  return { named: [...named].map(lengthOf), others: others.map(lengthOf) };
+}
+
+/** The expression is cheap, because SQLite knows a stored value's length without reading the value. */
+function lengthOf(column: string): string {
+  return `octet_length(${quoteName(column)})`;
 }

@@ -9,7 +9,9 @@
  */
 import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "@patina/gossip";
 import { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "@patina/membership";
-import type { Lane } from "./streams/lanes.js";
+
+/** One of a peer's send queues. `streams/lanes.ts` says which frames each of them takes. */
+export type Lane = "control" | "urgent" | "own" | "relayed" | "repair";
 
 export interface AgentConfig {
   readonly membership: MembershipConfig;

@@ -8,8 +8,7 @@
 import { type Change, changeBytes, type Heads, must, type NodeId, type Rng } from "@patina/base";
 import { encodeFrame, type Frame, type Interval, Topology } from "@patina/gossip";
 import type { Member } from "@patina/membership";
-import type { AgentConfig } from "../config.js";
-import type { Lane } from "./lanes.js";
+import type { AgentConfig, Lane } from "../config.js";
 import type { PeerStreams } from "./peer-streams.js";
 import type { Effect } from "../protocol.js";
 

@@ -12,10 +12,10 @@
  */
 import { type ClusterId, must, type NodeId } from "@patina/base";
 import { encodeFrame, type Frame, PROTOCOL, type ProcessStart } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
+import type { AgentConfig, Lane } from "../config.js";
 import { DialSchedule } from "./dial-schedule.js";
 import { findGreetingFault, type GreetingState, type Refused } from "./greeting-check.js";
-import { type Lane, Lanes } from "./lanes.js";
+import { Lanes } from "./lanes.js";
 import type { Effect, StreamId } from "../protocol.js";
 
 interface Stream extends GreetingState {

@@ -16,9 +16,25 @@ import {
   type Ranges,
   type RowWrite,
 } from "@patina/base";
-import type { ChainsPort, Departure, MergesPort, DeletionsPort, MembersPort } from "../ports.js";
-import { decodeRows, MEMBERS_TABLE, type ModelRow } from "./model-rows.js";
-import type { ModelDatabase } from "./model-store.js";
+import type { ChainsPort, DatabasePort, Departure, MergesPort, DeletionsPort, MembersPort } from "../ports.js";
+import { decodeRows, MEMBERS_TABLE, type ModelOrigin, type ModelRow } from "./model-rows.js";
+
+/** The state that the views share with their database. */
+interface ModelState extends Pick<DatabasePort, "origin" | "apply" | "makeDurable"> {
+  readonly node: NodeId;
+  readonly places: ReadonlyMap<string, ModelRow>;
+  readonly log: ReadonlyMap<string, readonly string[]>;
+  readonly forgotten: Heads;
+  readonly horizon: Hlc;
+  readonly settled: Heads;
+  marks: Set<string>;
+  known(origin: OriginId): ModelOrigin;
+  alter(origin: OriginId, what: Partial<ModelOrigin>): void;
+  put(place: string, row: ModelRow | undefined): void;
+  enlisted(node: NodeId): Enlisted | undefined;
+  noteStable(heads: Heads, before: Hlc): void;
+  noteForgotten(purge: PurgeRecord): void;
+}
 
 export const NO_MEMBERS: MembersPort = {
   roster: () => [],
@@ -51,9 +67,9 @@ export function enlistedIn(places: ReadonlyMap<string, ModelRow>, node: NodeId):
 }
 
 export class Members implements MembersPort {
-  readonly #database: ModelDatabase;
+  readonly #database: ModelState;
 
-  constructor(database: ModelDatabase) {
+  constructor(database: ModelState) {
     this.#database = database;
   }
 
@@ -123,9 +139,9 @@ export class Members implements MembersPort {
 }
 
 export class Merges implements MergesPort {
-  readonly #database: ModelDatabase;
+  readonly #database: ModelState;
 
-  constructor(database: ModelDatabase) {
+  constructor(database: ModelState) {
     this.#database = database;
   }
 
@@ -175,7 +191,7 @@ export class Merges implements MergesPort {
 }
 
 /** Rows that a merge has brought without their version. */
-function unheldPlaces(database: ModelDatabase): string[] {
+function unheldPlaces(database: ModelState): string[] {
   return [...database.log].flatMap(([id, places]) => {
     const [origin = "", version] = id.split(":");
     return holds(database.known(origin).holding, Number(version)) ? [] : places;
@@ -183,9 +199,9 @@ function unheldPlaces(database: ModelDatabase): string[] {
 }
 
 export class Deletions implements DeletionsPort {
-  readonly #database: ModelDatabase;
+  readonly #database: ModelState;
 
-  constructor(database: ModelDatabase) {
+  constructor(database: ModelState) {
     this.#database = database;
   }
 
@@ -225,10 +241,10 @@ export class Deletions implements DeletionsPort {
 }
 
 export class Chains implements ChainsPort {
-  readonly #database: ModelDatabase;
+  readonly #database: ModelState;
   readonly #own: ReadonlyMap<number, bigint>;
 
-  constructor(database: ModelDatabase, own: ReadonlyMap<number, bigint>) {
+  constructor(database: ModelState, own: ReadonlyMap<number, bigint>) {
     this.#database = database;
     this.#own = own;
   }

@@ -220,7 +220,7 @@ export class AgentDriver {
     | "reachable"
     | "freshness"
     | "lapses"
-    | "isUnconfirmed"
+    | "isDiskUnconfirmed"
     | "defersWrites"
     | "isContested"
     | "overdue"
@@ -248,10 +248,10 @@ export class AgentDriver {
 
   /**
    * Makes the agent wait to join like a new member, or ends that wait. Pass true if an outside source, such as the
-   * global index, shows members that this agent has not met. `Agent` calls this state "doubted".
+   * global index, shows members that this agent has not met.
    */
   setMustJoin(mustJoin: boolean): void {
-    this.#steps.enqueue({ kind: "doubted", isDoubted: mustJoin });
+    this.#steps.enqueue({ kind: "must-join", mustJoin });
   }
 
   members(): readonly Member[] {

@@ -88,7 +88,7 @@ export class AntiEntropy {
     this.#openRequests.add(peer, wants, now, timeoutMs);
   }
 
-  /** Called when a peer has finished sending requested versions. It responds in order, so its oldest request ends. */
+  /** Called when a peer has finished sending requested versions. */
   onRepaired(peer: NodeId): void {
     this.#openRequests.closeOldest(peer);
   }

@@ -10,7 +10,7 @@ import type { OriginRanges } from "./frame.js";
 /** The part of a request that concerns one origin. */
 interface OpenRequest {
   readonly peer: NodeId;
-  /** The request's sequence number. A peer responds to requests in order. */
+  /** The request's sequence number. It is not sent, so a response does not say which request it answers. */
   readonly request: number;
   readonly versions: Ranges;
   /** After this time, other peers may be asked for the same versions. */
@@ -49,6 +49,9 @@ export class OpenRequests {
    * Closes the oldest request to a peer that has finished a response, so that versions it did not send can be requested
    * again. Later requests stay open. If each response closed them all, they would be sent again after every response,
    * in an endless loop.
+   *
+   * The oldest request is only a guess, because a peer that is still drafting a long response answers a second request
+   * at once. The first request then closes early, and its versions may be fetched twice.
    */
   closeOldest(peer: NodeId): void {
     let oldest = Infinity;

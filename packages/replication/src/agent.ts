@@ -72,10 +72,10 @@ export class Agent {
       case "slowdown":
       case "own-seed":
         return this.#onMembershipInput(input);
-      case "doubted":
-        // `isDoubted` means that the global index lists agents in this region that this database does not know. This
+      case "must-join":
+        // `mustJoin` means that the global index lists agents in this region that this database does not know. This
         // agent may then have lost its disk, so it must wait for the cluster's data instead of founding a new cluster.
-        this.#joining.clusterMayExist = input.isDoubted;
+        this.#joining.clusterMayExist = input.mustJoin;
         return [];
       case "stream-opened":
         return this.#components.streams.onOpened(input.stream, input.direction, input.node);
@@ -267,8 +267,8 @@ export class Agent {
   }
 
   /** Whether the agent is accepting writes although no peer has confirmed that its database is not an old copy. */
-  get isUnconfirmed(): boolean {
-    return this.#replica.isUnconfirmed;
+  get isDiskUnconfirmed(): boolean {
+    return this.#replica.isDiskUnconfirmed;
   }
 
   /** Whether local writes are waiting for peers to confirm that the database is not an old copy. */

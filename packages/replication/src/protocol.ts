@@ -53,7 +53,7 @@ export type AgentTimer =
 export type Input =
   | { readonly kind: "start" }
   /** Whether the global index lists unknown agents in this region. If so, this agent must not found a new cluster. */
-  | { readonly kind: "doubted"; readonly isDoubted: boolean }
+  | { readonly kind: "must-join"; readonly mustJoin: boolean }
   | MemberInput
   | RefusedInput
   | {

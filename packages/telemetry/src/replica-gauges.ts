@@ -8,7 +8,10 @@ import { Gauge, type Registry } from "prom-client";
 
 export interface ReplicaSources {
   readonly upMs: () => number;
-  readonly agent: Pick<Agent, "members" | "reachable" | "freshness" | "isUnconfirmed" | "parkedBytes" | "stableRounds">;
+  readonly agent: Pick<
+    Agent,
+    "members" | "reachable" | "freshness" | "isDiskUnconfirmed" | "parkedBytes" | "stableRounds"
+  >;
   readonly replica: ReplicaState;
   readonly membership: () => { readonly localHealth: number; readonly sentBytes: number };
   readonly database: {
@@ -54,7 +57,7 @@ export function addReplicaGauges(registry: Registry, sources: ReplicaSources): v
   addGauge(
     "patina_unconfirmed",
     "1 while this agent accepts writes although no peer has confirmed that its data is current.",
-    () => (agent.isUnconfirmed ? 1 : 0),
+    () => (agent.isDiskUnconfirmed ? 1 : 0),
   );
   addGauge(
     "patina_doubled",

@@ -47,7 +47,7 @@ describe("metrics", () => {
     members: () => [member, { ...member, state: "dead" as const }, { ...member, state: "dead" as const }],
     reachable: () => ["p"],
     freshness: FRESH,
-    isUnconfirmed: false,
+    isDiskUnconfirmed: false,
     parkedBytes: 77,
     stableRounds: 3,
   };

@@ -40,9 +40,9 @@ test("an agent on an old disk without peers accepts writes after a while, report
   await Promise.all([region.stop(0), region.stop(1)]);
   const victim = await region.start(VICTIM, { ...defaultAgentConfig, aloneAfterMs: 500, gossip: QUICK_ROUNDS });
   await Promise.all(twenty.map(async (id) => write(victim, [id])));
-  expect(victim.driver.agent.isUnconfirmed).toBe(true);
+  expect(victim.driver.agent.isDiskUnconfirmed).toBe(true);
   await Promise.all([region.start(0), region.start(1)]);
   await expectEverywhere(region, ["before", "after the copy", ...twenty]);
   // The next comparison with a peer confirms the database.
-  await vi.waitFor(() => expect(victim.driver.agent.isUnconfirmed).toBe(false), { timeout: 30_000 });
+  await vi.waitFor(() => expect(victim.driver.agent.isDiskUnconfirmed).toBe(false), { timeout: 30_000 });
 });

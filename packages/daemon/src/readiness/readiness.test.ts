@@ -10,7 +10,7 @@ let setup: Parameters<typeof readinessOf>[3] = { found: new Map() };
 function driverWith(signals: Partial<typeof CURRENT_REPLICA>): Parameters<typeof readinessOf>[0] {
   const member = { nodeId: "a", boot: 1, incarnation: 0, address: "a:1", meta: { api: "" } };
   const members = (["alive", "alive", "dead"] as const).map((state) => ({ ...member, state }));
-  const agent = { isUnconfirmed: false, members: () => members };
+  const agent = { isDiskUnconfirmed: false, members: () => members };
   return { agent, replica: replicaStateOf({ ...CURRENT_REPLICA, ...signals }), duplicateNodeError: undefined };
 }
 

@@ -12,7 +12,7 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { ReportedFindings } from "../findings/reported-findings.js";
 
 interface Driver extends Pick<AgentDriver, "replica" | "duplicateNodeError"> {
-  readonly agent: Pick<AgentDriver["agent"], "isUnconfirmed" | "members">;
+  readonly agent: Pick<AgentDriver["agent"], "isDiskUnconfirmed" | "members">;
 }
 
 const REPLICA_REASONS: Record<ObstacleTo<"be-ready">, (driver: Driver) => string> = {
@@ -60,7 +60,7 @@ export function readinessOf(
   reasons.push(...otherReasons);
 
   // The database is unconfirmed if no peer has checked since the start that its disk was not reset to an older state.
-  const isUnconfirmed = driver.agent.isUnconfirmed;
+  const isDiskUnconfirmed = driver.agent.isDiskUnconfirmed;
   const findings = [...reported.found].map(([name, text]) => {
     return {
       name,
@@ -77,7 +77,7 @@ export function readinessOf(
     ready: reasons.length === 0,
     reasons,
     ...(certificateEnded === undefined ? {} : { certificate_ended: certificateEnded }),
-    ...(isUnconfirmed ? { unconfirmed: true } : {}),
+    ...(isDiskUnconfirmed ? { unconfirmed: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings, findings }),
     ...(problems.length === 0 ? {} : { problems }),
   };

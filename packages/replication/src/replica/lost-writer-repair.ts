@@ -1,5 +1,5 @@
 /**
- * Recovers rows that this replica lacks because a writer is permanently gone (design decision 5).
+ * Recovers rows that this replica lacks because a writer is permanently gone.
  *
  * Suppose that host A writes a row, and host B overwrites it. Peers keep only current rows, so they then send A's
  * version without the row, and this replica is "incomplete" until B's version arrives. If B is destroyed and no peer

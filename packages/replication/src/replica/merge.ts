@@ -1,6 +1,6 @@
 /**
  * Merges a snapshot of all of a peer's rows into this replica, when exchanging individual versions cannot make the two
- * equal (design decision 7). A merge has three steps:
+ * equal. A merge has three steps:
  *
  * 1. `onPiece` writes the snapshot's pieces, which are requested one at a time.
  * 2. If this replica missed deletions whose tombstones the peer has purged, `sweep` removes the deleted rows.

@@ -317,8 +317,8 @@ export class Replica {
   }
 
   /** Whether writes are accepted although no peer has confirmed that this database is not an old copy. */
-  get isUnconfirmed(): boolean {
-    return this.#diskCheck.isUnconfirmed;
+  get isDiskUnconfirmed(): boolean {
+    return this.#diskCheck.isDiskUnconfirmed;
   }
 
   /** Whether the check that the disk is not an old copy is unfinished, or writes still wait for it. */

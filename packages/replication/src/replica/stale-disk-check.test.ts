@@ -53,7 +53,7 @@ test("writes begin under a new id if some or all members do not confirm the data
     expect(check.mayWrite).toBe(false);
     const { origin } = database;
     expect(reasons(check.allowWritesIfWaitOver([B, C], at(waitMs)))).toEqual(["unconfirmed"]);
-    expect([check.mayWrite, check.isUnconfirmed, database.origin === origin]).toEqual([true, !isConfirmed, false]);
+    expect([check.mayWrite, check.isDiskUnconfirmed, database.origin === origin]).toEqual([true, !isConfirmed, false]);
     write(`c${waitMs}`);
   }
 });

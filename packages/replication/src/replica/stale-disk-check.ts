@@ -37,7 +37,7 @@ export class StaleDiskCheck {
   /** The groups of local writes that are waiting, in order of arrival. The daemon limits their number. */
   readonly #deferred: (readonly TicketedWrite[])[] = [];
   /** Whether writes began without a single peer's confirmation. Cleared once this database catches up with a peer. */
-  isUnconfirmed = false;
+  isDiskUnconfirmed = false;
 
   /** `hasPeers` says whether there are seeds or known members. A database without peers has nobody to wait for. */
   constructor(database: DatabasePort, config: AgentConfig, hasPeers: boolean) {
@@ -109,7 +109,7 @@ export class StaleDiskCheck {
     }
     if (this.#firstConfirmedMs === undefined) {
       if (now.monotonicMs - this.#startedMs < this.#config.aloneAfterMs) return [];
-      this.isUnconfirmed = true;
+      this.isDiskUnconfirmed = true;
     } else {
       this.#mayWrite = members.every((node) => this.#confirmedPeers.has(node));
       if (this.#mayWrite || now.monotonicMs - this.#firstConfirmedMs < this.#config.confirmAllMs) return [];
@@ -161,7 +161,7 @@ export class StaleDiskCheck {
   /** Records that this database has caught up with the peer, which also counts as the peer's confirmation. */
   onSynced(peer: NodeId, now: Now): void {
     this.#isCaughtUp = true;
-    this.isUnconfirmed = false;
+    this.isDiskUnconfirmed = false;
     this.#confirm(peer, now);
   }
 

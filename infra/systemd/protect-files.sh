@@ -45,7 +45,7 @@ set_access() {
       find "./${1##*/}" -maxdepth 0 -user 0 \( -type d -o -type f -links 1 \) -exec chown -h "$uid:$gid" {} +) &&
       as_agent chmod "$2" "$1"
   fi && return
-  echo "patina: cannot protect $1. See ops/guide/operate/host.md#file-permissions" >&2
+  echo "patina: cannot protect $1. See ops/guide/operate/security.md#file-permissions" >&2
   return 1
 }
 
@@ -79,7 +79,7 @@ protect() {
     matches "$1" -perm /077 || return 0
     # Another supervisor may read the file as the agent's user. That user must not own it, in case root reads it too.
     if [ "$task" = repair ]; then
-      echo "patina: $1 is open to other users. See ops/guide/operate/host.md#under-your-own-supervisor" >&2
+      echo "patina: $1 is open to other users. See ops/guide/operate/security.md#file-permissions" >&2
     else
       set_access "$1" go= "" && echo "patina: only its owner can now read $1"
     fi

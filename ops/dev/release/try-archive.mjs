@@ -1,5 +1,6 @@
 /** Installs and upgrades the archive as the manual prints it, on a host that boots systemd and has neither Node nor the checkout. */
 import assert from "node:assert/strict";
+import { basename } from "node:path";
 import { manualBlocks, SystemdHosts, until } from "@patina/testkit";
 import { say } from "./run.mjs";
 
@@ -10,8 +11,8 @@ const ENDPOINTS = "curl --silent --unix-socket /var/lib/patina/iad/api.sock http
 const LOAD_S3 = `cd /opt/patina && ./node -e 'require("@aws-sdk/core/client"); require("@aws-sdk/client-s3")'`;
 
 export async function tryArchive(archive) {
-  const [install, upgrade] = manualBlocks("operate/packages#The archive", "sh").map((block) =>
-    block.replaceAll("linux-x64", `linux-${process.arch}`),
+  const [install, upgrade] = manualBlocks("operate/install#Packages", "sh").map((block) =>
+    block.replaceAll("patina-VERSION-linux-x64.tar.gz", basename(archive)),
   );
   const hosts = await SystemdHosts.start(["iad-1"], { isBare: true });
   const host = hosts.host("iad-1");

@@ -64,7 +64,9 @@ export class ShutOutWatch {
    */
   get whyUnready(): AppError | undefined {
     if (this.#fault === undefined || !this.#options.isAlone()) return undefined;
-    return new AppError("agent-unreachable", this.#fault, { hint: "See ops/guide/operate/revoke.md." });
+    return new AppError("agent-unreachable", this.#fault, {
+      hint: "See ops/guide/operate/keys.md#revoking-a-credential.",
+    });
   }
 
   async #tick(): Promise<void> {

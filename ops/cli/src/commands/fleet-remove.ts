@@ -69,7 +69,9 @@ export async function removeFromDirectory(
   const routersBefore = planBefore.machines.filter((it) => it.cluster === GLOBAL_CLUSTER);
   const wasLastRouter = cluster === GLOBAL_CLUSTER && routersBefore.length === 1;
   if (wasLastRouter && planBefore.regions.length === 1)
-    note("The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/standalone.md describes.");
+    note(
+      "The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/regions.md#one-region-without-routers describes.",
+    );
   if (host.signer !== true) return;
   if (!otherHosts.some((it) => it.cluster === cluster && it.signer === true))
     note(

@@ -84,7 +84,7 @@ function noteRemainingAccess(dir: FleetDir | undefined, flags: RemoveFlags): voi
       `This fleet's directory was not found at ${flags.dir}. If a fleet directory lists the host, run this again with --dir, or \`patina fleet\` will keep sending it new secrets.`,
     );
   note(
-    "A revoked host keeps the checkpoint store's credentials and key. If it was stolen, point PATINA_ADDR or your context at another host, and follow ops/guide/operate/revoke.md#a-stolen-host.",
+    "A revoked host keeps the checkpoint store's credentials and key. If it was stolen, point PATINA_ADDR or your context at another host, and follow ops/guide/operate/keys.md#a-stolen-host.",
   );
 }
 

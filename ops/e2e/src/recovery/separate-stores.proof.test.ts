@@ -231,7 +231,7 @@ describe("separate stores on MinIO", needs("minio", "mcli"), () => {
       CREDENTIALS: bucket.credentials("iad-new"),
       NEW_STORE: bucket.url("iad-2"),
     };
-    const page = new Runbook("../guide/operate/revoke#A stolen host", async (...args) =>
+    const page = new Runbook("../guide/operate/keys#A stolen host", async (...args) =>
       fleet.patina(...args.flatMap((arg) => (arg === "--ssh" ? toFiles() : arg))),
     );
 

@@ -23,7 +23,7 @@ test("the steps for a stolen host work for a router and the only signer", { time
 
   const store = storeUrl(fleet, "next");
   for (const { name: HOST, cluster: REGION } of [stolen, router]) {
-    const page = new Runbook("../guide/operate/revoke#A stolen host", fleet.patina);
+    const page = new Runbook("../guide/operate/keys#A stolen host", fleet.patina);
     await page.next("workers remove", { HOST, REGION });
     if (HOST === stolen.name)
       expect(await moveStore(fleet, store)).toSatisfy(failure(`${router.name} is still listed`));

@@ -102,10 +102,13 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     await outputOf(fleet.patina("workers", "resume", "iad-2"));
   });
 
-  testPage("operate/workers", async (page) => {
+  testPage("operate/hosts", async (page) => {
     await page.read("patina workers list");
     await page.run("patina workers drain", { "--wait": "--wait --grace 0s" });
     for (const command of ["resume", "auto-remove"]) await page.run(`patina workers ${command}`);
+  });
+
+  testPage("operate/regions", async (page) => {
     await page.read("patina region drain");
   });
 

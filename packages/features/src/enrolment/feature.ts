@@ -2,7 +2,7 @@
  * The feature that lets new hosts join a region with a join token, which is called enrolment. An agent with a
  * `[signer]` section is a signer: it issues certificates to hosts that enrol, and renews them. An agent with a
  * `[renewal]` section is an enrolled host, and regularly asks a signer for its current certificate and keys. Manual:
- * ops/guide/operate/enrol.md.
+ * ops/guide/operate/hosts.md#enrolling-hosts.
  */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";

@@ -1,6 +1,6 @@
 /**
- * Manages the three files in a router's data directory that control its map (`MemoryIndex`), the in-memory table of which
- * regions run each app:
+ * Manages the three files in a router's data directory that control its map (`MemoryIndex`), the in-memory table of
+ * which regions run each app:
  * - `map-quarantine.json` lists the invalid index rows that are kept out of the map, each with its last valid state. It
  *   also lists "suspects", the rows that appear to have crashed the process.
  * - `map-journal.json` names the rows that are being applied right now, so that a crash can be traced to them.

@@ -18,8 +18,8 @@ export function addRetireRoute(app: Hono, { daemon, memoryIndex, publisherAuth }
     const index = new IndexRows(daemon.database);
     const [heartbeat] = index.regions(region);
     if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
-    // With TLS, a region can publish only while the router has its CA, and is then
-    // in `publisherAuth.regions`. Without TLS, any region may publish, so its heartbeats must also have stopped.
+    // With TLS, a region can publish only while the router has its CA, and is then in `publisherAuth.regions`.
+    // Without TLS, any region may publish, so its heartbeats must also have stopped.
     const hasRecentHeartbeat =
       gradeOf(memoryIndex.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
     if (publisherAuth.regions.includes(region) || (publisherAuth.mayPublish(region) && hasRecentHeartbeat)) {

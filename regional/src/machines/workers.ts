@@ -299,6 +299,7 @@ export class Workers {
     return this.#health.nameHolderAmong(this.olderNodes);
   }
 
+  /** Whether this host differs from the earlier hosts with its worker name, rather than being one with a new disk. */
   get isDistinct(): boolean {
     return isDistinctHost(this.#daemon);
   }

@@ -58,7 +58,7 @@ export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "o
   readonly refused?: readonly string[];
   /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
   readonly fence?: Manifest | undefined;
-  /** The restore that began the generation. Unlike `operatorRestore`, it is also set if a later checkpoint is restored. */
+  /** The restore that began the generation. Unlike `operatorRestore`, it is also set for a later checkpoint. */
   readonly began?: GenerationRecord | undefined;
   readonly onProgress?: OnProgress;
 }

@@ -17,5 +17,5 @@ export function futureStampsFault(
   const { name } = database.cluster;
   const where = name === GLOBAL_CLUSTER ? "--global" : `--region ${name}`;
   const until = new Date(hlcToMs(database.highWater())).toISOString();
-  return `this agent has timestamps from the future, so other agents hold back its writes until ${until}. Once all clocks are right, run \`patina region restore ${where} --from latest --replace\`. See ops/guide/operate/checkpoints.md#timestamps-in-the-future`;
+  return `this agent has timestamps from the future, so other agents hold back its writes until ${until}. Once all clocks are right, run \`patina region restore ${where} --from latest --replace\`. See ops/guide/operate/backups.md#timestamps-in-the-future`;
 }

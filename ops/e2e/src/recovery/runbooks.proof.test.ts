@@ -344,7 +344,7 @@ describe("the standalone fleet", NEEDS, () => {
     await page.next("tls issue", { AUTHORITY: fleet.authority("iad"), HOST: copy.address, MEMBER: copy.tlsDir });
     await copy.restart({ worker: copy.name });
     expect((await copy.digest()).node).not.toBe((await original.digest()).node);
-    await page.next("verify", IAD);
+    expect(await page.next("verify", IAD)).toContain(copy.name);
     await judge({ stopping: "iad-2", unlisted: "iad-2", shunned: original }, copy.name);
   });
 

@@ -23,7 +23,7 @@ import { put } from "../testing/replicas.js";
 import { generationAt, untilCheckpointed } from "../testing/restores.js";
 import { expectRestoredRows, failure, moveStore, storeAt, takeBase } from "../testing/stores.js";
 
-const GUIDE = readFileSync(new URL("../../../guide/operate/checkpoints.md", import.meta.url), "utf8");
+const GUIDE = readFileSync(new URL("../../../guide/operate/backups.md", import.meta.url), "utf8");
 const LONG = { timeout: 600_000 };
 const WITHIN_MS = 90_000;
 const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];

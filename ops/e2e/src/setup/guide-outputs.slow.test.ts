@@ -10,7 +10,7 @@ import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { DevFleet, manualBlocks, outputOf, PATINA, startProgram } from "@patina/testkit";
-import { afterAll, beforeAll, describe, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { GuideReader, UNTIL_SETTLED } from "../testing/guide-reader.js";
 import { expectMentionedLookups } from "../testing/mentioned-lookups.js";
 
@@ -75,13 +75,6 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
 
   test("no page, for the lookups that the guide only mentions", async () => expectMentionedLookups(fleet));
 
-  testPage("use/history", async (page) => {
-    await page.read("patina apps history");
-    await page.read("patina apps resolve", { "14:32": "0s" });
-    await page.read("curl");
-    await page.read("curl", { "at=10m": "at=0s" });
-  });
-
   testPage("integrate/consul", async (page) => {
     await page.read("curl");
     await page.read("curl");
@@ -130,12 +123,16 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     await untilSucceeds("checkpoint", "create", "--region", "iad");
     const store = pathToFileURL(join(dir, "fleet/checkpoints")).href;
     const here = { [PRINTED_STORE]: store, [PRINTED_TIME]: new Date().toISOString() };
-    await page.run("patina checkpoint export", here);
-    await page.run("sqlite3");
     await firstWorker("iad").transact(["DELETE FROM machines WHERE app = 'web'"]);
     await untilSucceeds("verify", "--region", "iad");
     await page.read("patina region undo", here);
     await page.run("patina region undo", here);
+    await page.read("patina apps history");
+    await page.read("patina apps resolve", { "14:32": "0s" });
+    await page.read("curl");
+    await page.read("curl", { "at=10m": "at=0s" });
+    await page.run("patina checkpoint export", here);
+    await page.run("sqlite3");
   });
 
   testPage("operate/troubleshooting", async (page) => {
@@ -172,11 +169,19 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
       await undoing.read(`patina ${command}`, { "10 minutes ago": "0s" });
   });
 
-  testPage("operate/checkpoints", async (page) => {
+  testPage("operate/backups", async (page) => {
     await page.read("patina checkpoint list");
     await page.run("patina checkpoint create");
     await page.read("patina region restore --region iad --from latest --dry-run");
-    for (const command of ["info", "verify --drill", "verify --quick", "prune"])
+    for (const command of ["info", "verify --quick", "verify --drill", "prune"])
       await page.read(`patina checkpoint ${command}`);
+  });
+
+  test("the page operate/backups, where it only describes the output", async () => {
+    const printed = async (...args: string[]) => untilSucceeds("checkpoint", ...args, "--region", "iad");
+    expect(await printed("list")).toContain("-base-");
+    await expect.poll(async () => printed("info"), UNTIL_SETTLED).toMatch(/up to date .* none/);
+    expect(await printed("verify", "--quick")).toContain("whole");
+    expect(await printed("prune")).toContain("Nothing was changed");
   });
 });

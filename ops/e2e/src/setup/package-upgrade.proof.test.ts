@@ -37,7 +37,7 @@ async function upgradedFleet(release: Release, ...names: string[]): Promise<Debi
   const packages = [await releasedPackage(release), await (built ??= presentPackage())];
   const site = await DebianSite.start(...names);
   const [released, present] = packages.map((file, n) => site.hosts.share(file, `${n}.deb`));
-  const [onHost, onLaptop, once] = manualBlocks("operate/shared-directory#Setting up", "sh");
+  const [onHost, onLaptop, once] = manualBlocks("operate/backups#Using a shared directory", "sh");
   await site.laptop.run(`dpkg --install ${released}\n${onLaptop}${once}`, { env: { OPERATOR } });
   await site.laptop.run(`install --directory --mode 2770 --group patina-store /mnt/shared/next\n${MOUNT_NEXT_STORE}`);
   await site.run("patina fleet init iad --checkpoints file:///mnt/shared/patina");

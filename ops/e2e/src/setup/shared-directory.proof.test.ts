@@ -13,7 +13,7 @@ import {
 } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
 
-const PAGE = "operate/shared-directory";
+const PAGE = "operate/backups";
 const DIRECTORY = "/mnt/shared/patina";
 const OPERATOR = "operator1";
 const HOME = `/home/${OPERATOR}`;
@@ -116,7 +116,7 @@ async function replaceLostHost(site: Site, lost: string, next: string, user: str
 }
 
 describe("under systemd", needsSystemdHosts(), () => {
-  const setUp = stepsOf("Setting up");
+  const setUp = stepsOf("Using a shared directory");
 
   test("a new store serves all hosts, and an ordinary user and root each restore a lost region", LONG, async () => {
     const names = ["global-1", "iad-1", "iad-2", "iad-3"];
@@ -160,7 +160,7 @@ describe("under systemd", needsSystemdHosts(), () => {
     const statusText = async (): Promise<string> => (await site.attempt("status")).stdout.replaceAll(/\s+/g, " ");
     await expect.poll(statusText, { timeout: WITHIN_MS }).toContain("usermod --append --groups patina-store patina");
 
-    const repair = stepsOf("Repairing an existing store");
+    const repair = stepsOf("Repairing a shared directory");
     await first.run(setUp(1) + repair(1));
     await second.run(setUp(1));
     await site.laptop.run(setUp(2), { env: { OPERATOR } });

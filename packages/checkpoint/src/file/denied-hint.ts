@@ -1,14 +1,14 @@
 /**
  * Builds the hint for a "permission denied" error in an object store that is a directory. It compares the process's
  * user and groups with the directory's, and suggests the command that grants the missing access. The steps are those of
- * ops/guide/operate/shared-directory.md.
+ * ops/guide/operate/backups.md#using-a-shared-directory.
  */
 import { stat } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { pathToFileURL } from "node:url";
 import { isSharedWithGroup, type Ownership } from "./access.js";
 
-const GUIDE = "ops/guide/operate/shared-directory.md";
+const GUIDE = "ops/guide/operate/backups.md#using-a-shared-directory";
 /** The group that the guide suggests for a store that is not shared yet. */
 const GROUP = { name: "patina-store", id: 7946 } as const;
 

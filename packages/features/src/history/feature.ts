@@ -1,7 +1,7 @@
 /**
  * The history feature, which records which machines ran where and when. Each worker writes the changes in its region to
  * a local journal, `history.db`, and serves the history and timeline routes from it. A router keeps no journal, and
- * serves the same routes by merging the responses of all regions. Manual: ops/guide/use/history.md.
+ * serves the same routes by merging the responses of all regions. Manual: ops/guide/operate/undo.md#an-apps-history.
  */
 import type { Feature } from "@patina/daemon";
 import { systemNow } from "@patina/system";

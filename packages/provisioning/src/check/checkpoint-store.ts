@@ -68,7 +68,8 @@ export async function checkStore(
   // they may have to be repeated as that user: an NFS server can deny root.
   const directory = fileURLToPath(url);
   if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
-  const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
+  const hint =
+    "Create it on a volume that all agents share, as ops/guide/operate/backups.md#using-a-shared-directory shows.";
   return [problem("checkpoint store", `checkpoint.store: ${url} does not exist`, hint)];
 }
 

@@ -69,7 +69,11 @@ function checkData({ node_dir: nodeDir, checkpoint, corrosion }: PrivatePaths, g
       READ,
       `Start the agent with the umask 077, and run: chmod 700 ${nodeDir}`,
     ),
-    ...check(checkpoints, READ, "Give the store a group of its own: ops/guide/operate/shared-directory.md."),
+    ...check(
+      checkpoints,
+      READ,
+      "Give the store a group of its own: ops/guide/operate/backups.md#using-a-shared-directory.",
+    ),
     ...check(
       corrosion?.admin_socket,
       WRITE,

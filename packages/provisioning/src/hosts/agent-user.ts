@@ -61,7 +61,7 @@ export function groupIdOf(group: string): number {
   const id = findGroup(group);
   if (id !== undefined) return id;
   throw new AppError("bad-request", `this host has no group ${group}`, {
-    hint: "Create the group as ops/guide/operate/shared-directory.md shows, or give its number.",
+    hint: "Create the group as ops/guide/operate/backups.md#using-a-shared-directory shows, or give its number.",
   });
 }
 

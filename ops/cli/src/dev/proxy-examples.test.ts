@@ -41,7 +41,7 @@ test.each(["HAProxy", "Caddy", "nginx", "Traefik"])("%s asks two workers of one 
 });
 
 test("Envoy asks two workers of one region, and no xDS client asks a router", () => {
-  const configs = blocksIn(read("ops/guide/integrate/xds.md"), "(?:yaml|json)").join();
+  const configs = read("infra/clients/envoy.yaml") + blocksIn(read("ops/guide/integrate/xds.md"), "json").join();
   expect(configs.match(/[\w-]+(?=\.internal, port_value: 18000)/g)).toEqual(["iad-1", "iad-2"]);
   expect(configs).not.toContain("global");
 });

@@ -1,5 +1,5 @@
 /**
- * Follows "Moving from Consul" through all steps and back, while real Nomad deploys behind HAProxy. The hosts have no systemd, so the test
+ * Follows the Consul migration through all steps and back, while real Nomad deploys behind HAProxy. The hosts have no systemd, so the test
  * does its work.
  */
 import { must } from "@patina/base";
@@ -24,7 +24,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Deploys, fileOn, runUnusualJob, startConsulOn, startNomadOn } from "../testing/consul-site.js";
 import { WITHIN_MS } from "../testing/replicas.js";
 
-const PAGE = "integrate/from-consul";
+const PAGE = "integrate/consul#Migrating";
 const CHANGES = 20;
 const PROMISED_MS = 2000;
 
@@ -122,10 +122,8 @@ class Move {
   }
 
   #serversFile(to: "patina" | "consul"): string {
-    const block = must(
-      manualBlocks(`${PAGE}#3. Move the readers`, "text")[to === "consul" ? 0 : 1],
-      "the lines for dnsmasq",
-    );
+    const files = manualBlocks(PAGE, "text").filter((it) => it.startsWith("server="));
+    const block = must(files[to === "consul" ? 0 : 1], "the lines for dnsmasq");
     return fileOn(this.#proxy, "dnsmasq.servers", block);
   }
 }

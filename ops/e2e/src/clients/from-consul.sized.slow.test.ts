@@ -300,7 +300,7 @@ test(
     const found = async (): Promise<string[]> =>
       Object.keys(await differences(["web"], { CONSUL_HTTP_TOKEN: SecretID }));
     expect(await found()).toEqual(["NodeMeta:rack", "hidden:nodes", "hidden:queries"]);
-    const Rules = manualBlocks("integrate/from-consul#2. Compare both catalogs", "hcl")[0];
+    const Rules = manualBlocks("integrate/consul#Migrating", "hcl")[0];
     await admin(`acl/policy/${narrow["ID"]}`, { Name: "as-in-the-guide", Rules });
     expect(await found()).toEqual(["NodeMeta:rack", "query:geo-"]);
     for (const { ID } of queries) await admin(`query/${ID}`, {}, "DELETE");

@@ -3,7 +3,7 @@
  * first by name. Each machine answers with its host and port.
  */
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { must } from "@patina/base";
@@ -11,7 +11,6 @@ import { freePorts } from "@patina/security/testing";
 import {
   CHECKOUT,
   type Fleet,
-  guideBlock,
   type Host,
   needsRealNetwork,
   PATINA,
@@ -44,9 +43,6 @@ let fleet: Fleet;
 let isCanaryWell = false;
 const health = createServer((_, response) => response.writeHead(isCanaryWell ? 200 : 500).end());
 
-const inGuide = (page: string, language?: string): string =>
-  guideBlock(fleet, page, language).replaceAll("hello", "web");
-
 /** Only the failures before a proxy's first answer are left out. */
 async function send(entrance: Entrance): ReturnType<Start> {
   const outcomes: string[] = [];
@@ -74,10 +70,11 @@ async function sendThroughUpstream(): ReturnType<Start> {
   const server = `server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; } }`;
   const http = `access_log off; ${paths.join(" ")} include ${dir}/web-upstream.conf; ${server}`;
   writeFileSync(join(dir, "nginx.conf"), `user root; pid ${dir}/pid; events {} http { ${http} }`);
+  const example = readFileSync(join(CHECKOUT, "infra/clients/nginx-upstream.sh"), "utf8");
   // The first reload starts nginx, which needs the upstream. Everything here ends with the sandbox.
   const script = `patina() { '${process.execPath}' '${PATINA}' "$@"; }
     nginx() { [ -f ${dir}/pid ] || set --; command nginx -e stderr -c ${dir}/nginx.conf "$@"; }
-    ${inGuide("integrate/proxies#nginx", "sh").replace("/etc/nginx/conf.d", dir)}`;
+    ${example.replaceAll("hello", "web").replace("/etc/nginx/conf.d", dir)}`;
   const writer = startProgram("bash", ["-c", script], fleet.env);
   onTestFinished(async () => writer.stop());
   // A reload closes idle connections, and so fails a request that is sent on one just then.

@@ -75,8 +75,7 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
 
   test("no page, for the lookups that the guide only mentions", async () => expectMentionedLookups(fleet));
 
-  testPage("integrate/consul", async (page) => {
-    await page.read("curl");
+  testPage("integrate/consul#Enabling the Consul listener", async (page) => {
     await page.read("curl");
   });
 

@@ -7,7 +7,9 @@ const COUNT = "SELECT state, count(*) FROM machines GROUP BY state";
 
 export async function expectMentionedLookups(fleet: DevFleet): Promise<void> {
   const [router, worker] = [fleet.api("global", 0), fleet.api("iad", 0)];
-  const dnsPort = String(Number(new URL(router).port) - PRINTED_PORTS.router + PRINTED_PORTS.dns);
+  const shift = Number(new URL(router).port) - PRINTED_PORTS.router;
+  const dnsPort = String(PRINTED_PORTS.dns + shift);
+  const consul = `http://127.0.0.1:${PRINTED_PORTS.consul + shift}`;
   const patina =
     (...args: string[]) =>
     async () =>
@@ -34,6 +36,10 @@ export async function expectMentionedLookups(fleet: DevFleet): Promise<void> {
     [
       query(`${worker}/v1/queries`, "SELECT * FROM machine"),
       /"status":400,"detail":"no such table: machine","code":"sql-error"/,
+    ],
+    [
+      run("curl", "-si", `${consul}/v1/health/service/db?peer=staging`),
+      /400 Bad Request[^]*Patina has no cluster peering\. Remove the parameter "peer", or send this request to Consul/,
     ],
   ] as const)
     await expect.poll(read, UNTIL_SETTLED).toMatch(expected);

@@ -1,11 +1,12 @@
-/** Runs a real Envoy with the configuration of the guide. */
-import { mkdtempSync, writeFileSync } from "node:fs";
+/** Runs a real Envoy with the example configuration. */
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Host } from "../fleet/host.js";
 import { type Started, startProgram } from "../processes/commands.js";
-import { type Entrance, guideBlock } from "./proxies.js";
+import { CHECKOUT } from "../processes/programs.js";
+import type { Entrance } from "./proxies.js";
 
 export interface RunningEnvoy extends Started {
   readonly entrance: Entrance;
@@ -14,7 +15,7 @@ export interface RunningEnvoy extends Started {
 /** It runs in `region`, and follows the app `web` at the xDS listeners of `agent` and of `second`, which is in the same cluster. */
 export async function startEnvoy(fleet: Fleet, agent: Host, region: string, second = agent): Promise<RunningEnvoy> {
   const port = await freePorts(1);
-  const config = guideBlock(fleet, "integrate/xds", "yaml")
+  const config = readFileSync(join(CHECKOUT, "infra/clients/envoy.yaml"), "utf8")
     .replace("region: iad", `region: ${region}`)
     .replace("TOKEN", await fleet.token(agent.cluster, "read"))
     .replace("iad-1.internal, port_value: 18000", agent.xds.replace(":", ", port_value: "))

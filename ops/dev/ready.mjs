@@ -8,11 +8,13 @@
  *
  * With `--quick`, a less optimised SQLite will do, which compiles in half the time.
  */
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { isStale } from "./build/bundle.mjs";
 import { leaveGlobalInstall } from "./build/global-install.mjs";
 import { install, isInstalled } from "./build/install.mjs";
 import { prepareSqlite } from "./build/sqlite.mjs";
+import { removeStaleTypes } from "./build/stale-types.mjs";
 import { root, step } from "./build/step.mjs";
 import { takeTurn } from "./build/turn.mjs";
 
@@ -30,5 +32,6 @@ if (mayInstall && !isInstalled({ withTools })) await install({ withTools });
 const sqlite = prepareSqlite(process.execPath, { isQuick: values.quick });
 if (purpose === "develop") await step("build", TSC, FIX, { isQuietIfQuick: true });
 if (purpose === "pack" && isInstalled({ withTools })) await step("client's types", [...TSC, "packages/client"], FIX);
+if (withTools) removeStaleTypes(join(root, "packages/client"));
 if (isStale()) await step("bundle", [process.execPath, "ops/dev/build/bundle.mjs"], FIX);
 await sqlite;

@@ -40,7 +40,8 @@ import { tipOf, type TrustedChainSearch } from "./trust.js";
 
 /**
  * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so
- * stays valid when this region is restored.
+ * stays valid when this region is restored. `silent.json` is left behind, because an agent that switches late may have
+ * listed the running peers that switched before it.
  */
 export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 

@@ -1,6 +1,6 @@
 /** The page of error codes and exit statuses. */
 import { ERRORS, EXIT } from "@patina/base";
-import { code, page, table } from "./markdown.js";
+import { code, linkTo, page, table } from "./markdown.js";
 
 const STATUSES: Readonly<Record<keyof typeof EXIT, string>> = {
   ok: "The command succeeded.",
@@ -38,5 +38,5 @@ export function errorsPage(): string {
 }
 
 function linked(remedy: string): string {
-  return remedy.replaceAll(/ops\/(runbooks\/([\w-]+)\.md)/g, "[$2](../../$1)");
+  return remedy.replaceAll(/ops\/runbooks\/[\w-]+\.md/g, (path) => linkTo(path));
 }

@@ -1,7 +1,13 @@
 /** The Markdown that the reference pages share. */
+import { posix } from "node:path";
 import type { Tier } from "@patina/contract";
 
 export const code = (text: string): string => `\`${text}\``;
+
+/** A link from a reference page. `target` is a path from the repository's root, and may have an anchor. */
+export function linkTo(target: string): string {
+  return `[${posix.basename(target).replace(/\.md.*/, "")}](${posix.relative("ops/guide/reference", target)})`;
+}
 
 /** Columns are not padded, so that a changed row changes one line. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {

@@ -13,7 +13,7 @@ export function metricsPage(offers: Offers): string {
   return page("Metrics", "the metrics' help texts", [
     "Use this page to look up the Prometheus metrics that agents serve at `/metrics`. A scraper needs the " +
       "`discover` permission. To set up scraping, alerts and a Grafana dashboard, see " +
-      "[Prometheus and Grafana](../integrate/prometheus.md#scraping-patina).",
+      "[Monitoring](../operate/monitoring.md#prometheus-and-grafana).",
     "In a metric's description, the words after “by” name its labels. For example, “by code” means that the " +
       "metric has a `code` label. An agent reports checkpoint metrics only if it has an object store, and " +
       "certificate and key metrics only if it uses TLS.",

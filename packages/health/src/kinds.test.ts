@@ -5,14 +5,6 @@ import { KINDS } from "./kinds.js";
 
 const read = (path: string): string => readFileSync(new URL(`../../../ops/${path}`, import.meta.url), "utf8");
 
-test("the guide has every finding with its severity", () => {
-  const rows = [...read("guide/operate/monitoring.md").matchAll(/^\| `([a-z-]+)` +\| (problem|warning|note) /gm)];
-  const severities = Object.entries(KINDS).map(([name, [severity]]) => [name, severity]);
-  expect(Object.fromEntries(rows.map(([, name, severity]) => [name, severity]))).toEqual(
-    Object.fromEntries(severities),
-  );
-});
-
 test("every runbook exists, with its section", () => {
   const missing = Object.values(KINDS).flatMap(([, , , runbook]) => {
     const [path = "", section] = runbook.split("#");

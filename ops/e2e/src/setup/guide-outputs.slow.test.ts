@@ -79,18 +79,14 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     await page.read("curl");
   });
 
-  testPage("integrate/prometheus", async (page) => {
-    await page.read("curl");
-  });
-
   testPage("operate/monitoring", async (page) => {
-    for (const command of ["status", "timeline", "members", "verify"]) await page.read(`patina ${command}`);
-  });
-
-  testPage("operate/events", async (page) => {
+    for (const command of ["status", "members", "verify"]) await page.read(`patina ${command}`);
+    await page.read("curl");
+    await page.read("patina timeline");
     await page.run("patina workers drain");
-    await page.read("patina events --since");
-    await page.read("patina events --region");
+    await page.read("patina events");
+    const drains = await untilSucceeds("events", "--region", "iad", "--action", "drain");
+    must(/^when .*\n.*drain iad-2 +done +anonymous .*new disk/.exec(drains)?.[0], `the drain in ${drains}`);
     await outputOf(fleet.patina("workers", "resume", "iad-2"));
   });
 
@@ -102,12 +98,6 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
 
   testPage("operate/regions", async (page) => {
     await page.read("patina region drain");
-  });
-
-  testPage("operate/global-index", async (page) => {
-    await page.read("patina quarantine list");
-    await page.run("patina switch off feature");
-    await page.read("patina switch");
   });
 
   testPage("use/client#Leases for your own scheduler", async (page) => {
@@ -142,6 +132,9 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
     await firstWorker("iad").transact(["DELETE FROM machines WHERE app = 'blog'"]);
     await page.read("patina status");
     await page.read("patina apps explain", { blog: "blog || test $? = 3" });
+    await page.read("patina quarantine list");
+    await page.run("patina switch off feature");
+    await page.read("patina switch");
   });
 
   testPage("use/client#Moving a machine", async (page) => {

@@ -81,7 +81,7 @@ export async function startTool(
   fleet: Fleet,
   tool: Tool,
   appPort: number,
-  config = tool === "prometheus" ? guideBlock(fleet, "integrate/prometheus") : proxyConfig(fleet, tool),
+  config = tool === "prometheus" ? guideBlock(fleet, "operate/monitoring", "yaml") : proxyConfig(fleet, tool),
 ): Promise<RunningTool> {
   const listen = `127.0.0.1:${await freePorts(1)}`;
   const dir = mkdtempSync(join(fleet.dir, tool));

@@ -1,7 +1,7 @@
 /**
  * Builds the timeline, a single chronological list of what has happened recently. It combines operators' actions,
  * outages of workers or regions, and the machine changes in the agent's history journal. A worker builds its region's
- * timeline, and a router merges those of all regions with its own events. Manual: ops/guide/operate/events.md.
+ * timeline, and a router merges those of all regions with its own events. Manual: ops/guide/operate/monitoring.md#what-changed-and-who-changed-it.
  */
 import type { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";

@@ -1,7 +1,7 @@
 /**
  * The optional feature that lets Prometheus discover machines to scrape, through its HTTP service discovery
  * (`http_sd`). This file declares the setting and the route `/v1/discovery/prometheus`, and `targets.ts` builds the
- * list. Manual: ops/guide/integrate/prometheus.md.
+ * list. Manual: ops/guide/operate/monitoring.md#prometheus-and-grafana.
  */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";

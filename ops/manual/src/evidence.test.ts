@@ -1,0 +1,40 @@
+/** The summary of the proof record claims no more than was recorded. No test here reads the real record. */
+import type { Result, Results } from "@patina/proofs";
+import { manualText } from "@patina/testkit";
+import { expect, test } from "vitest";
+import { summaryOf, withSummary } from "./evidence.js";
+
+const PASSED = { outcome: "passed", commit: "old", at: "2027-01-01T10:00:00.000Z", seconds: 1 } as const;
+
+const recordOf = (...results: (Partial<Result> & { name: string })[]): Results =>
+  new Map(results.map((result) => [result.name, { ...PASSED, ...result }]));
+
+test("an entry without a result has not passed, and a result without an entry does not count", () => {
+  const summary = summaryOf({ Proofs: ["a", "b", "c"] }, recordOf({ name: "a" }, { name: "baseline: a" }));
+  expect(summary).toContain("1 of 3 entries had passed");
+  expect(summary).toContain("| Proofs | 1 | 0 | 0 | 0 | 2 |");
+  expect(summaryOf({ Proofs: ["a", "b"] }, recordOf())).toContain("None of the 2 entries");
+});
+
+test("results are counted by commit, and each that has not passed is named with its reason", () => {
+  const record = recordOf(
+    { name: "a" },
+    { name: "b", outcome: "failed", detail: "b.test.ts > it holds", commit: "new-dirty", at: "2027-01-02T09:30:00Z" },
+    { name: "c", outcome: "cannot run here", detail: "needs qemu" },
+    { name: "d", outcome: "interrupted" },
+  );
+  const summary = summaryOf({ Proofs: [...record.keys()] }, record);
+  expect(summary).toContain("As of 2027-01-02 09:30 UTC, **1 of 4");
+  expect(summary).toContain("| `new-dirty` | 0 | 1 | 0 | 0 |\n| `old` | 1 | 0 | 1 | 1 |");
+  expect(summary).toContain("| b | failed | The test “it holds” failed. |");
+  expect(summary).toContain("| c | cannot run here | needs qemu |");
+  expect(summary).toContain("| d | interrupted |");
+});
+
+test("a new summary replaces the old one, and keeps the rest of the page", () => {
+  const page = manualText("reference/evidence");
+  const written = withSummary(withSummary(page, "FIRST"), "SECOND");
+  expect(written.match(/FIRST|SECOND/g)).toEqual(["SECOND"]);
+  expect(written.match(/^#.*/gm)).toEqual(page.match(/^#.*/gm));
+  expect(() => withSummary("# Evidence", "")).toThrow(/needs the line/);
+});

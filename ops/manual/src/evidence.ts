@@ -1,0 +1,74 @@
+/** The summary of the proof runner's record, which is the only generated part of the page of evidence. */
+import { assert } from "@patina/base";
+import {
+  entriesOf,
+  loadPlantedBugs,
+  OUTCOMES,
+  readResults,
+  type Result,
+  type Results,
+  testFilesIn,
+} from "@patina/proofs";
+import { CHECKOUT } from "@patina/testkit";
+import { code, table } from "./markdown.js";
+
+const START = "<!-- `npm run reference` writes the rest of this section. -->";
+const END = "<!-- The generated text ends here. -->";
+const OUTCOME_HEADS = OUTCOMES.map((outcome) => outcome.charAt(0).toUpperCase() + outcome.slice(1));
+
+export function withSummary(page: string, summary: string): string {
+  const [start, end] = [page.indexOf(START), page.indexOf(END)];
+  assert(start >= 0 && end > start, `evidence.md needs the line ${START}, and later the line ${END}`);
+  return `${page.slice(0, start)}${START}\n\n${summary}\n\n${page.slice(end)}`;
+}
+
+export async function recordSummary(): Promise<string> {
+  const entries = entriesOf(testFilesIn(CHECKOUT), await loadPlantedBugs(CHECKOUT));
+  const namesByKind = {
+    Proofs: entries.filter(({ bug }) => bug === undefined).map(({ name }) => name),
+    "Planted bugs": entries.filter(({ bug }) => bug !== undefined).map(({ name }) => name),
+  };
+  return summaryOf(namesByKind, readResults(CHECKOUT));
+}
+
+/** Counts the entries that exist. The record lacks those that have never run, and also holds baselines and old names. */
+export function summaryOf(namesByKind: Readonly<Record<string, readonly string[]>>, record: Results): string {
+  const resultsOf = (names: readonly string[]): Result[] => names.flatMap((name) => record.get(name) ?? []);
+  const all = Object.values(namesByKind).flat();
+  const results = resultsOf(all).toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  const [newest] = results;
+  if (newest === undefined) return `**None of the ${all.length} entries has a recorded result.**`;
+
+  const unpassed = results.filter(({ outcome }) => outcome !== "passed");
+  const kinds = Object.entries(namesByKind).map(([kind, names]) => {
+    const recorded = resultsOf(names);
+    return [kind, ...countsOf(recorded), String(names.length - recorded.length)];
+  });
+  const commits = [...new Set(results.map(({ commit }) => commit))].map((commit) => [
+    code(commit),
+    ...countsOf(results.filter((result) => result.commit === commit)),
+  ]);
+  return [
+    `As of ${newest.at.slice(0, 16).replace("T", " ")} UTC, ` +
+      `**${results.length - unpassed.length} of ${all.length} entries had passed their latest run.**`,
+    table(["Entries", ...OUTCOME_HEADS, "No result"], kinds),
+    ...listOf(unpassed),
+    "A result applies only to the commit on which it ran, and one marked `-dirty` ran with uncommitted changes. " +
+      "The commit with the newest result comes first:",
+    table(["Commit", ...OUTCOME_HEADS], commits),
+  ].join("\n\n");
+}
+
+function countsOf(results: readonly Result[]): string[] {
+  return OUTCOMES.map((outcome) => String(results.filter((result) => result.outcome === outcome).length));
+}
+
+function listOf(unpassed: readonly Result[]): string[] {
+  if (unpassed.length === 0) return [];
+  const rows = unpassed.map(({ name, outcome, detail = "No reason was recorded." }) => [
+    name,
+    outcome,
+    detail.replace(/^\S+\.test\.ts > (.*)/, "The test “$1” failed."),
+  ]);
+  return ["These entries were tried, and did not pass:", table(["Entry", "Outcome", "Reason"], rows)];
+}

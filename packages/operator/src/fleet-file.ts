@@ -126,7 +126,7 @@ export function routersOf({ global }: Fleet): FleetAgent[] {
 
 export function noRouters(): AppError {
   return new AppError("region-unreachable", "this command needs routers, and no router of this fleet is known", {
-    hint: "If the fleet has routers, name one with --addr. To add routers to a standalone fleet, use `patina fleet add NAME --address HOST --global`, as ops/guide/operate/regions.md#one-region-without-routers describes.",
+    hint: "If the fleet has routers, name one with --addr. To add routers to a standalone fleet, use `patina fleet add NAME --address HOST --global`, as ops/guide/operate/regions.md#adding-routers describes.",
   });
 }
 

@@ -80,21 +80,19 @@ describe("the guide's examples run as printed", () => {
     );
 
   test("the README", needs("curl"), async () => {
-    const { page, terminal } = open("../../README#Register, resolve and restore");
+    const { page, terminal } = open("../../README#Operate, resolve and restore");
     await terminal.next("npx patina exec");
     expect(await terminal.next("npx patina status")).toMatch(/iad +3 of 3/);
-    await terminal.next("npx patina verify");
-    expect(await terminal.next("npx patina query")).toMatch(/demo-1 +demo/);
-    expect(await terminal.next("npx patina apps resolve")).toMatch(/iad +demo-1 +started/);
+    expect((await fleet.patina("verify", "--all")).status).toBe(0);
     expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "demo-1", region: "iad" }] });
     await terminal.next("npx patina checkpoint create");
     expect(await terminal.next("npx patina region restore")).toContain("machines");
     expect(page.left).toEqual([]);
   });
 
-  test("the README's lost worker", needs("curl", "pkill"), async () => {
+  test("the lost worker of the first steps", needs("curl", "pkill"), async () => {
     const port = await freePorts();
-    const { page, terminal } = open("../../README#Send traffic, and lose a worker", {
+    const { page, terminal } = open("first-steps#Send traffic, and lose a worker", {
       "PATINA_ADDR=": "env PATINA_ADDR=",
       "node packages/client/examples/scheduler": `env PATINA_ADDR=${fleet.api("iad", 0)} node packages/client/examples/scheduler`,
       " && sleep 12": "",
@@ -132,6 +130,7 @@ describe("the guide's examples run as printed", () => {
     const { page, terminal } = open("first-steps#A fleet on your workstation");
     for (const command of ["exec", "exec", "verify"]) await terminal.next(`npx patina ${command}`);
     expect(await terminal.next("npx patina apps resolve")).toMatch(/fra +shop-2[^]*iad +shop-1/);
+    expect(await terminal.next("npx patina query")).toMatch(/shop-1 +shop/);
     expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "shop-2" }, { id: "shop-1" }] });
     await terminal.next("npx patina exec");
     const stream = terminal.follow("curl");

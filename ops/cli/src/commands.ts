@@ -8,11 +8,11 @@ import type { Command } from "commander";
 type AddCommand = (program: Command) => void;
 type LoadCommand = () => Promise<AddCommand>;
 
-const sql: LoadCommand = async () => (await import("./commands/sql.js")).addSql;
+const sql: LoadCommand = async () => (await import("./commands/sql/sql.js")).addSql;
 const handoff: LoadCommand = async () => (await import("./commands/handoff.js")).addHandoff;
-const region: LoadCommand = async () => (await import("./commands/region.js")).addRegion;
-const apps: LoadCommand = async () => (await import("./commands/apps.js")).addApps;
-const config: LoadCommand = async () => (await import("./commands/check.js")).addConfig;
+const region: LoadCommand = async () => (await import("./commands/region/region.js")).addRegion;
+const apps: LoadCommand = async () => (await import("./commands/apps/apps.js")).addApps;
+const config: LoadCommand = async () => (await import("./commands/config.js")).addConfig;
 
 const LAST_GROUP = "Get help:";
 
@@ -23,7 +23,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = 
     dev: async () => (await import("./commands/dev.js")).addDev,
   },
   "See what runs where:": {
-    status: async () => (await import("./commands/status.js")).addStatus,
+    status: async () => (await import("./commands/status/status.js")).addStatus,
     apps,
     explain: apps,
     history: apps,
@@ -36,24 +36,24 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = 
     query: sql,
     exec: sql,
     register: async () => (await import("./commands/register.js")).addRegister,
-    import: async () => (await import("./commands/import.js")).addImport,
+    import: async () => (await import("./commands/import/import.js")).addImport,
     consul: async () => (await import("./commands/consul.js")).addConsul,
-    schema: async () => (await import("./commands/schema.js")).addSchema,
+    schema: async () => (await import("./commands/schema/schema.js")).addSchema,
     move: async () => (await import("./commands/move.js")).addMove,
     handoff,
     claim: handoff,
   },
   "Install on your hosts:": {
-    fleet: async () => (await import("./commands/fleet.js")).addFleet,
+    fleet: async () => (await import("./commands/fleet/fleet.js")).addFleet,
     join: async () => (await import("./commands/join.js")).addJoin,
     config,
     check: config,
     agent: async () => (await import("./commands/agent.js")).addAgent,
   },
   "Operate and restore regions:": {
-    workers: async () => (await import("./commands/workers.js")).addWorkers,
+    workers: async () => (await import("./commands/workers/workers.js")).addWorkers,
     members: async () => (await import("./commands/members.js")).addMembers,
-    checkpoint: async () => (await import("./commands/checkpoint.js")).addCheckpoint,
+    checkpoint: async () => (await import("./commands/checkpoint/checkpoint.js")).addCheckpoint,
     region,
     global: region,
   },
@@ -67,7 +67,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = 
     verify: async () => (await import("./commands/verify.js")).addVerify,
     quarantine: async () => (await import("./commands/quarantine.js")).addQuarantine,
     salvage: async () => (await import("./commands/salvage.js")).addSalvage,
-    switch: async () => (await import("./commands/switches.js")).addSwitch,
+    switch: async () => (await import("./commands/switch.js")).addSwitch,
   },
   [LAST_GROUP]: {
     support: async () => (await import("./commands/support.js")).addSupport,

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { clusterOf } from "./commands/cluster-option.js";
+import { clusterOf } from "./options/options.js";
 import { parsed, wordsIn } from "./testing/idle-program.js";
 import { commandsInSource, commandsInText } from "./testing/printed-commands.js";
 

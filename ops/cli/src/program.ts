@@ -6,10 +6,10 @@
 import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { addCommands } from "./commands.js";
-import { refuseTwoRegions } from "./commands/region-option.js";
 import { commandsIn } from "./help/command-tree.js";
 import { examplesText } from "./help/examples.js";
 import { withGuess } from "./help/guesses.js";
+import { refuseTwoRegions } from "./options/region-option.js";
 import { note } from "./output.js";
 
 const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {

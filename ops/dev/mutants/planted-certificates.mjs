@@ -50,7 +50,7 @@ export const PLANTED_CERTIFICATES = [
   },
   {
     name: "the other agent on a stolen host gets a join bundle",
-    file: "ops/cli/src/commands/fleet-delivery.ts",
+    file: "ops/cli/src/commands/fleet/delivery.ts",
     from: "if (!admitToDelivery(machine)) continue;",
     to: "admitToDelivery(machine);",
     test: "ops/e2e/src/setup/fleet-settings.slow.test.ts",

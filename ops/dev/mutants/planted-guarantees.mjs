@@ -9,7 +9,7 @@ export const PLANTED_GUARANTEES = [
   },
   {
     name: "a rebuilt fleet prunes the checkpoints that it has adopted",
-    file: "ops/cli/src/commands/checkpoint-adopt.ts",
+    file: "ops/cli/src/commands/checkpoint/store.ts",
     from: 'fleet.write({ ...plan, retention: "none" });',
     to: "fleet.write(plan);",
     test: "ops/e2e/src/recovery/lost-everything.slow.test.ts",

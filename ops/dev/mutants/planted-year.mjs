@@ -31,7 +31,7 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: status is green while an agent is cut off",
-    file: "ops/cli/src/commands/status.ts",
+    file: "ops/cli/src/commands/status/status.ts",
     from: "SEVERITIES.indexOf(options.failOn))",
     to: 'SEVERITIES.indexOf(options.failOn)) && causesAndEffects.some(({ name }) => name === "silent-agent")',
     test: YEAR,

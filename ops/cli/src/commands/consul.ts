@@ -3,13 +3,13 @@
  * Patina. Operators run it during a migration, before they switch clients over. It compares each Consul datacenter with
  * a Patina region, and fails if a difference persists that `--accept` does not allow.
  */
-import { AppError, EXIT } from "@patina/base";
+import { AppError, EXIT, printable } from "@patina/base";
 import { findRegionAgent } from "@patina/operator";
-import { assertMayRead, compareCatalogs, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
+import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
 import type { Command } from "commander";
-import { note, print } from "../output.js";
-import { type Result, comparisonText } from "./consul-text.js";
-import { collect, type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "./options.js";
+import { pc } from "../colours.js";
+import { collect, type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "../options/options.js";
+import { counted, note, print, renderTable } from "../output.js";
 
 interface CompareFlags extends CommonOptions {
   readonly region?: string;
@@ -70,7 +70,6 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
   report(results, services, flags);
 }
 
-/** Prints the results, and sets the exit status. */
 function report(results: readonly Result[], services: readonly string[], flags: CompareFlags): void {
   const { accept = [] } = flags;
   const unknownServices = services.filter((name) => results.every((it) => it.unknown.includes(name.toLowerCase())));
@@ -88,4 +87,38 @@ function report(results: readonly Result[], services: readonly string[], flags: 
   // A misspelt service or a token without permissions also yields no differences, which must not look like a successful
   // migration.
   if (unknownServices.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
+}
+
+type Result = Compared & { readonly datacenter: string; readonly region: string | null };
+
+/** The table truncates longer reasons. JSON output has the full text. */
+const REASON_CHARS_MAX = 160;
+
+function comparisonText({ datacenter, services, instances, differences, accepted }: Result): string {
+  if (services === 0 && differences.length === 0)
+    return `${datacenter}: ${pc.yellow("no service to compare")}. Check the names, and Consul's token\n`;
+  const successText = accepted.length > 0 ? "only accepted differences" : "no difference";
+  const verdict = differences.length === 0 ? pc.green(successText) : pc.red(counted(differences.length, "difference"));
+  const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
+  // Two kinds of difference concern no single instance, so they get a table of their own: Consul features that Patina
+  // lacks (`unsupported`), and data that Consul's ACLs may be concealing (`hidden`).
+  const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
+  const instanceRows = differences
+    .filter((it) => !isGeneral(it))
+    .map(({ name, node, id, consul, patina, reason }) => [
+      name,
+      node,
+      id,
+      consul,
+      patina,
+      reason.slice(0, REASON_CHARS_MAX),
+    ]);
+  const generalRows = differences.filter(isGeneral).map(({ name, reason }) => [name, reason]);
+  const parts = [
+    instanceRows.length > 0 &&
+      renderTable(["difference", "node", "id", "consul", "patina", "likely reason"], instanceRows),
+    generalRows.length > 0 && renderTable(["difference", "reason"], generalRows),
+    accepted.length > 0 && `accepted: ${printable([...new Set(accepted.map(({ name }) => name))].join(", "))}\n`,
+  ];
+  return line + parts.filter(Boolean).join("\n");
 }

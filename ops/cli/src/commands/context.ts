@@ -6,8 +6,8 @@
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
 import { readContexts, writeContexts } from "../contexts/contexts.js";
+import { outputOption } from "../options/output-option.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
-import { outputOption } from "./output-option.js";
 
 export function addContext(program: Command): void {
   const context = program

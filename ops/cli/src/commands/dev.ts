@@ -5,20 +5,21 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { AppError, EXIT } from "@patina/base";
-import { DEFAULT_DIR, findRouter, type Fleet, waitUntilConsistent } from "@patina/operator";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, EXIT, must } from "@patina/base";
+import { API } from "@patina/contract";
+import { DEFAULT_DIR, findRegionAgent, findRouter, type Fleet, waitUntilConsistent } from "@patina/operator";
 import { systemNow, writeDurably } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { DEFAULT_SHAPE } from "../dev/layout.js";
+import { DEFAULT_SHAPE, type Layout } from "../dev/layout.js";
 import { LocalFleet } from "../dev/local-fleet.js";
 import { onCtrlC } from "../operations/interruption.js";
-import { note, printText, seconds } from "../output.js";
+import { note, printText, renderTable, seconds } from "../output.js";
 import { Loader, startJobs } from "../workload/loader.js";
+import { replay } from "../workload/replay.js";
 import { SAMPLE, sampleFleet } from "../workload/sample.js";
 import { readTrace, type TraceEvent } from "../workload/trace.js";
-import { replayTrace } from "./replay-trace.js";
-import { devSummary } from "./dev-summary.js";
 
 interface DevFlags {
   readonly dir: string;
@@ -111,14 +112,12 @@ async function loadData(
   return waitUntilConsistent(agents, await findRouter(agents), SETTLE_WITHIN_MS);
 }
 
-/** Registers sample app instances ("machines"). Each job is the write that records one machine as started. */
 async function loadSample(agents: Fleet, machines: number): Promise<void> {
   const jobs = startJobs(sampleFleet(machines), Object.keys(agents.regions));
   let written = 0;
   let reported = 0;
   await new Loader(agents).write(jobs, (count) => {
     written += count;
-    // Report progress about every 800 machines, and at the end.
     if (written < reported + 800 && written < jobs.length) return;
     reported = written;
     note(pc.dim(`  ${written} of ${jobs.length} machines`));
@@ -148,4 +147,127 @@ function numberUpTo(text: string, flag: string, most: number): number {
   const value = Number(text);
   if (Number.isFinite(value) && value >= 0 && value <= most) return value;
   throw new AppError("bad-request", `${flag} ${text}: not a number from 0 to ${most}`);
+}
+
+const TRACE_SETTLES_WITHIN_MS = 120_000;
+
+/**
+ * Replays a recorded workload for `patina dev --trace`, and then checks the fleet. All replicas must agree, and every
+ * app must resolve to exactly the regions that have it. The global index must also have been written only when
+ * necessary: when an app entered or left a region or changed its class there (serving or standby), and not for every
+ * machine change. Each repaired row and each repeated request may account for one more write.
+ *
+ * Returns the first problem found at the end, if any.
+ */
+async function replayTrace(fleet: Fleet, events: readonly TraceEvent[], speed: number): Promise<string | undefined> {
+  let reported = 0;
+  const result = await replay(
+    fleet,
+    events,
+    speed,
+    () => systemNow().monotonicMs,
+    ({ events: done, of: total, traceSeconds }) => {
+      if (done < reported + total / 20 && done < total) return;
+      reported = done;
+      note(pc.dim(`  ${done} of ${total} events, day ${(traceSeconds / 86_400).toFixed(1)}`));
+    },
+  );
+  note(
+    `replayed ${result.events} events of ${(result.traceSeconds / 86_400).toFixed(1)} days at ${Math.round(result.speed)}× in ${result.realSeconds.toFixed(1)} s`,
+  );
+  const unsettled = await waitUntilConsistent(fleet, await findRouter(fleet), TRACE_SETTLES_WITHIN_MS);
+  if (unsettled !== undefined) return unsettled;
+  const misplaced = await misresolved(fleet, new Set(events.map(({ instance }) => instance.app)));
+  if (misplaced.length > 0) return `${misplaced.length} apps resolve wrongly, e.g. ${misplaced[0]}`;
+  note("every app resolves to exactly the regions that have it");
+  const { transitions, repaired, unanswered, rowsWritten } = await countRows(fleet);
+  const account = `${transitions} class transitions, ${repaired} rows that an audit repaired and ${unanswered} requests without an answer`;
+  note(`reported by the regions: ${account}; rows written to the global index: ${rowsWritten}`);
+  return rowsWritten <= transitions + repaired + unanswered
+    ? undefined
+    : `${rowsWritten} global rows were written for ${account}`;
+}
+
+/** Describes each app that the router does not resolve to exactly the regions that have it. */
+async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<string[]> {
+  const router = await findRouter(fleet);
+  const regionsByApp = new Map<string, string[]>();
+  for (const region of Object.keys(fleet.regions)) {
+    const { apps: list } = await (await findRegionAgent(fleet, region)).call(API.listRegionApps);
+    for (const { app } of list) regionsByApp.set(app, [...(regionsByApp.get(app) ?? []), region]);
+  }
+  const wrong: string[] = [];
+  for (const app of apps) {
+    const { regions } = await router.call(API.getPlacement, { path: { app } });
+    const actual = regions.map(({ region }) => region).sort();
+    const shouldBe = (regionsByApp.get(app) ?? []).toSorted();
+    if (actual.join() !== shouldBe.join())
+      wrong.push(`${app} in ${actual.join(" ") || "none"}, not ${shouldBe.join(" ") || "none"}`);
+  }
+  return wrong;
+}
+
+interface RowCounts {
+  /** The changes of class that the regions published. */
+  readonly transitions: number;
+  /** The rows that a region found missing from the index and added, for example after its publishing agent changed. */
+  readonly repaired: number;
+  /** Requests that were sent again, possibly to another router, which may write the same row a second time. */
+  readonly unanswered: number;
+  /** Index rows that really changed, summed over all routers. */
+  readonly rowsWritten: number;
+}
+
+/** One agent at a time publishes a region's apps. That role can move, so the counters of all agents are summed. */
+async function countRows(fleet: Fleet): Promise<RowCounts> {
+  const reported = { transitions: 0, repaired: 0, unanswered: 0 };
+  for (const { api } of Object.values(fleet.regions).flat()) {
+    const publisher = await new PatinaClient(api).call(API.getBorder);
+    reported.transitions += publisher.transitions;
+    reported.repaired += publisher.repaired;
+    reported.unanswered += publisher.unanswered;
+  }
+  let rowsWritten = 0;
+  for (const { api } of fleet.global) {
+    rowsWritten += (await new PatinaClient(api).call(API.getIndex)).rows_written;
+  }
+  return { ...reported, rowsWritten };
+}
+
+const APPS_SHOWN = 8;
+
+async function devSummary({ fleet, dir }: Layout): Promise<string> {
+  const router = await findRouter(fleet);
+  const { total, apps } = await router.call(API.listIndexedApps);
+  const byRegion = Object.entries(fleet.regions).map(([region, agents]) => {
+    const appCount = apps.filter(({ regions }) => regions.some((placed) => placed.region === region)).length;
+    return [region, agents.length, appCount, agents.map(({ api }) => api).join(" ")];
+  });
+  const widest = apps.toSorted((a, b) => b.regions.length - a.regions.length).slice(0, APPS_SHOWN);
+  const example = must(widest[0]?.app ?? "no-app", "an app");
+  const [firstRegion] = Object.keys(fleet.regions);
+  // Outside a clone, npx would download an unrelated package that is also called patina.
+  const patina = process.env["npm_package_name"] === "patina" ? "npx patina" : "patina";
+  return [
+    "",
+    renderTable(
+      ["region", "agents", "apps", "HTTP"],
+      [...byRegion, ["global", fleet.global.length, total, fleet.global.map(({ api }) => api).join(" ")]],
+    ),
+    renderTable(
+      ["app", "regions"],
+      widest.map(({ app, regions }) => [app, regions.map(({ region }) => region).join(" ")]),
+    ),
+    `${pc.bold("Open:")} ${fleet.global[0]?.api}/ui/\n`,
+    pc.bold("Try:"),
+    `  ${patina} apps resolve ${example} --near ${firstRegion}${fleetFlag(dir)}`,
+    `  ${patina} query --all "SELECT state, count(*) FROM machines GROUP BY state"${fleetFlag(dir)}`,
+    `  curl -s ${fleet.global[0]?.api}/v1/apps/${example}/placement`,
+    "",
+  ].join("\n");
+}
+
+/** Other commands look for the fleet file in `.patina`, so elsewhere they need `--fleet`. */
+function fleetFlag(dir: string): string {
+  return dir.endsWith("/.patina") ? "" : ` --fleet ${dir}/fleet.json`;
 }

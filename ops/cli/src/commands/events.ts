@@ -8,11 +8,11 @@ import { pendingText, whoText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/operator";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.js";
+import { globalOption } from "../options/region-option.js";
+import { TIME_HELP, parseTimeForApi } from "../options/typed-times.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
-import { pendingRestoreAt } from "./pending-restore.js";
-import { globalOption } from "./region-option.js";
-import { TIME_HELP, parseTimeForApi } from "./typed-times.js";
+import { pendingRestoreAt } from "../steps/pending-restore.js";
 
 type Event = Answer<typeof API.listEvents>["events"][number] & { readonly cluster: string };
 

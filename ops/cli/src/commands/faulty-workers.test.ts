@@ -6,11 +6,11 @@ import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import type { FleetAgent } from "@patina/operator";
 import { expect, onTestFinished, test } from "vitest";
-import { queryHistoryWithFallback } from "./ask-journals.js";
-import { drainAndWaitIfAsked } from "./draining.js";
-import { probeAgentState } from "./status-agents.js";
-import { gatherClusterStatus } from "./status-cluster.js";
-import { assertStopped } from "./workers-remove-plan.js";
+import { queryHistoryWithFallback } from "../steps/ask-journals.js";
+import { drainAndWaitIfAsked } from "../steps/draining.js";
+import { probeAgentState } from "./status/agents.js";
+import { gatherClusterStatus } from "./status/cluster.js";
+import { assertStopped } from "./workers/remove.js";
 
 /** The agent sends `body` on every route. Without a body, it never responds. */
 async function startAgent(name: string, body?: object): Promise<FleetAgent> {
@@ -55,7 +55,7 @@ test("a history with gaps is requested again only from workers that respond", as
 });
 
 test("a refused removal says what gossip reports, because the host may have just failed", () => {
-  const host = { name: "iad-2", cluster: "iad", nodes: [], client: undefined, listed: undefined, machines: 1 };
+  const host = { name: "iad-2", cluster: "iad", nodes: [], client: undefined, directoryEntry: undefined, machines: 1 };
   const remove = (): void =>
     assertStopped([{ ...host, isRunning: true, wasRemoved: false }], { dir: ".", output: "json" });
   expect(remove).toThrow("gossip still lists the agent of worker iad-2 as alive");

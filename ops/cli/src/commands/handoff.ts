@@ -1,7 +1,6 @@
 /**
- * Implements `patina handoff`, which changes the owner of a row. The owner is the only worker whose agent may write the
- * row. The owner can give the row away (`--to`), or another worker can take it from an owner that is gone (`--claim`).
- * The output shows the row's epoch, a number that rises with each change of owner.
+ * Implements `patina handoff`, which changes the owner of a row. The owner can give the row away (`--to`), or another
+ * worker can take it from an owner that is gone (`--claim`).
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, printable } from "@patina/base";
@@ -10,9 +9,9 @@ import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/operat
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { withAuditLogging } from "../operations/operation.js";
+import { type CommonOptions, loadFleet, withCommon } from "../options/options.js";
 import { note, print, renderTable } from "../output.js";
-import { listConflicts } from "./handoff-list.js";
-import { type CommonOptions, loadFleet, withCommon } from "./options.js";
+import { askEach } from "../steps/ask-each.js";
 
 interface RowFlags extends CommonOptions {
   readonly region: string;
@@ -137,4 +136,40 @@ function selectAgents(fleet: Fleet, region: string, name: string | undefined): F
 /** `a b` and `a,b` are both a key of two values. A value that contains a comma needs the HTTP API. */
 function keyOf(words: readonly string[]): string[] {
   return words.flatMap((word) => word.split(","));
+}
+
+interface Contested {
+  readonly table: string;
+  readonly key: readonly unknown[];
+  readonly epoch: number;
+  readonly owner: string | null;
+  readonly other?: string | null;
+}
+
+/** Asks every agent for rows that two workers have claimed, and for writes that came after a handoff. */
+async function listConflicts(options: CommonOptions & { region?: string }): Promise<void> {
+  const fleet = await loadFleet(options);
+  const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
+  const requests = regions.map(async (region) => {
+    const reports = await askEach(agentsOf(fleet, region), (client) => client.call(API.listHandoffs));
+    return reports.map((report) => ({ region, ...report }));
+  });
+  const reports = (await Promise.all(requests)).flat();
+  print(options.output, { agents: reports }, () => {
+    const rows = reports.flatMap(({ region, agent, doubtful, fenced }) => [
+      ...doubtful.map((row) => [
+        region,
+        agent,
+        "doubtful",
+        ...cellsOf(row),
+        `also claimed by ${row.other ?? "no worker"}`,
+      ]),
+      ...fenced.map((row) => [region, agent, "fenced", ...cellsOf(row), `version ${row.version} came too late`]),
+    ]);
+    return renderTable(["region", "agent", "found", "table", "key", "owner", "epoch", "what"], rows);
+  });
+}
+
+function cellsOf({ table, key, owner, epoch }: Contested): unknown[] {
+  return [table, key.join(","), owner, epoch];
 }

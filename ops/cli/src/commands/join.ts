@@ -1,39 +1,63 @@
 /**
  * Implements `patina join`, which makes the host that it runs on a member of a fleet:
  *
- * 1. Obtain the configuration and keys, from a join bundle (`patina join FILE`) or from a signer, which is a worker
- *    that issues certificates (`patina join URL --token TOKEN`).
+ * 1. Obtain the configuration and keys, from a join bundle (`patina join FILE`) or from a signer (`patina join URL
+ *    --token TOKEN`).
  * 2. Prepare the agent's environment variables and Unix user, and check that the agent could run. Stop if it could not.
- * 3. Install the files, and the flags for the registrar, the optional process that registers this host's services.
+ * 3. Install the files, and the flags for the registrar.
  * 4. Start the agent under systemd, or in the foreground if there is no systemd.
  */
 import { existsSync } from "node:fs";
+import { hostname } from "node:os";
 import { resolve } from "node:path";
+import { text as textOf } from "node:stream/consumers";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { localConfigOf } from "@patina/daemon";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
+  bytesOf,
+  checkAgent,
+  checkShellOnlyVariables,
+  checkStaged,
+  conflictOnHost,
+  createUser,
+  DEFAULT_DIRECTORIES,
+  enrol,
+  ensureStartedSettings,
+  type Finding,
+  giveRouterOwnUser,
   grantAgentsReadAccess,
   hasSystemd,
   installJoinBundle,
   installRegisterFlags,
   isAgentRunning,
   planConfig,
+  planVariables,
+  readEnvironmentFile,
+  readJoinBundle,
   type Received,
+  restrictEnvironmentFiles,
   startService,
-  DEFAULT_DIRECTORIES,
 } from "@patina/provisioning";
+import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
+import { parseDurationOption } from "../options/options.js";
 import { note } from "../output.js";
 import { keepAgentRunning } from "./agent.js";
-import { EXIT_CONFIG, findingsText } from "./check.js";
-import { parseDurationOption } from "./draining.js";
-import { canUseUnits, prepareAndCheckHost } from "./join-check.js";
-import { type SourceFlags, receiveHostFiles } from "./join-source.js";
+import { EXIT_CONFIG, findingsText } from "./config.js";
 import { checkRegisterFlags } from "./register.js";
 
-interface JoinFlags extends SourceFlags {
+interface JoinFlags {
+  readonly etc: string;
+  readonly data: string;
+  readonly register?: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly name?: string;
+  readonly address?: string;
+  readonly wait: number;
   readonly start: boolean;
 }
 
@@ -172,4 +196,110 @@ export function parseRegisterFlags(flags: string): string[] {
   const registerArgs = flags.split(/\s+/).filter((word) => word !== "");
   checkRegisterFlags(registerArgs);
   return registerArgs;
+}
+
+const URL_START = /^[a-z]+:\/\//i;
+
+/** If a bundle conflicts with a running agent, reports that like a failed check, and returns "conflict". */
+async function receiveHostFiles(sources: readonly string[], flags: JoinFlags): Promise<Received | "conflict"> {
+  const namesSigners = sources.some((source) => URL_START.test(source));
+  return namesSigners ? receiveByToken(sources, flags) : receiveFromFile(sources, flags);
+}
+
+async function receiveByToken(urls: readonly string[], flags: JoinFlags): Promise<Received> {
+  const wrong = urls.find((url) => !url.startsWith("https://") || !URL.canParse(url));
+  if (wrong !== undefined) {
+    throw new AppError("bad-request", `${wrong} is not an https:// URL`, {
+      hint: "Use a URL that `patina fleet token` printed, such as https://signer-1.internal:8080.",
+    });
+  }
+  const { etc, data, name, address, wait: waitMs } = flags;
+  const token = (await readToken(flags)).trim();
+  if (token === "") {
+    throw new AppError("bad-request", "a host needs a join token to enrol", {
+      hint: "Pass the token from `patina fleet token --region REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
+    });
+  }
+  return enrol({ etc, data, urls, token, name, hostname: hostname(), address, waitMs, tell: note });
+}
+
+async function readToken({ token, tokenFile }: JoinFlags): Promise<string> {
+  if (tokenFile === undefined) return token ?? process.env["PATINA_JOIN_TOKEN"] ?? "";
+  if (tokenFile === "-") return textOf(process.stdin);
+  return readTextFile(tokenFile, { code: "bad-request", hint: "Check --token-file." });
+}
+
+async function receiveFromFile(sources: readonly string[], flags: JoinFlags): Promise<Received | "conflict"> {
+  const hasEnrolmentFlag = [flags.token, flags.tokenFile, flags.name, flags.address].some((it) => it !== undefined);
+  if (sources.length > 1 || hasEnrolmentFlag) {
+    throw new AppError(
+      "bad-request",
+      "a join bundle cannot be combined with another source, a token, a name or an address",
+      { hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080." },
+    );
+  }
+  const bundle = await readJoinBundle(sources[0] ?? "");
+  if (flags.register !== undefined && bundle.cluster === GLOBAL_CLUSTER)
+    throw new AppError("bad-request", "--register: a router has no services to register", {
+      hint: "Use it on workers.",
+    });
+  const conflict = await conflictOnHost(bundle, flags);
+  if (conflict === undefined) return { cluster: bundle.cluster, bundle };
+  note(`${findingsText(`The join bundle of ${bundle.name}`, [conflict])}Nothing was changed on this host.`);
+  process.exitCode = EXIT_CONFIG;
+  return "conflict";
+}
+
+/** The systemd units expect the default directories. */
+function canUseUnits({ etc, data }: JoinFlags): boolean {
+  return hasSystemd() && etc === DEFAULT_DIRECTORIES.etc && data === DEFAULT_DIRECTORIES.data;
+}
+
+/** The check must see what the agent will see, so this first loads its variables and creates its Unix user. */
+async function prepareAndCheckHost(received: Received, flags: JoinFlags): Promise<readonly Finding[]> {
+  const { cluster, bundle } = received;
+  const { etc, start } = flags;
+  const config = resolve(etc, `${cluster}.toml`);
+  const environmentFile = resolve(etc, `${cluster}.env`);
+  const findings = restrictEnvironmentFiles(etc, cluster);
+  const planned = bundle?.variables && planVariables(environmentFile, bundle.variables);
+  if (planned !== undefined) findings.push(...planned.findings);
+  const content = planned === undefined ? bytesOf(environmentFile) : Buffer.from(planned.text);
+  findings.push(...loadEnvironmentFile(content, environmentFile, { isForSystemd: hasSystemd() || !start }));
+
+  const checked = await checkStaged(received, flags, async (staged) => {
+    const options = {
+      staged,
+      keepsVariables: planned?.isNew !== true,
+      started: canUseUnits(flags) ? ensureStartedSettings(cluster) : undefined,
+    };
+    if (start && canUseUnits(flags)) {
+      createUser(); // The check tests the checkpoint store as the agent's user.
+      // If this host runs both kinds of agent, the router gets its own user, so that neither can read the other's keys.
+      if (bundle?.shares_host === true) giveRouterOwnUser(staged?.config ?? config, process.env);
+      return checkAgent(config, process.env, { ...options, purpose: "join-with-units" });
+    }
+    if (bundle?.shares_host === true)
+      note(
+        "This router shares a worker's host. Run the two agents as different users, or each can read the other's keys.",
+      );
+    return checkAgent(config, process.env, { ...options, purpose: start ? "join-in-foreground" : "join" });
+  });
+  return [...findings, ...checked];
+}
+
+/**
+ * Loads the file's variables into this process, normally as systemd would read them. `isForSystemd` is false only if
+ * the agent is started now on a host without systemd. Lines that systemd would misread then get their intended meaning.
+ */
+function loadEnvironmentFile(
+  content: Uint8Array,
+  file: string,
+  { isForSystemd }: { isForSystemd: boolean },
+): readonly Finding[] {
+  const { variables: asSystemdReads, meant: asIntended, findings } = readEnvironmentFile(content, file);
+  // Warn of variables that are set only in this shell, because a systemd unit will not inherit them.
+  const shellFindings = hasSystemd() ? checkShellOnlyVariables(process.env, asSystemdReads, file) : [];
+  Object.assign(process.env, isForSystemd ? asSystemdReads : asIntended);
+  return [...findings, ...shellFindings];
 }

@@ -9,8 +9,8 @@ import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "./options.js";
 
 type MembersDocument = Answer<typeof API.listMembers>;
 

@@ -9,9 +9,9 @@ import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.js";
 import { CommandAuditEvent } from "../operations/operation.js";
+import { type CommonOptions, loadFleet, withCommon } from "../options/options.js";
 import { note, print } from "../output.js";
-import { movesText } from "./moves-text.js";
-import { type CommonOptions, loadFleet, withCommon } from "./options.js";
+import { movesText } from "../steps/moves-text.js";
 
 interface MoveFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly to?: string;
@@ -83,13 +83,10 @@ async function settle(id: string | undefined, options: MoveFlags): Promise<void>
   const event = new CommandAuditEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
   const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
   // Only `--abandon` is destructive, so only `--abandon` announces a plan and records an audit event.
-  // `confirmUnlessDryRun` returns false for a dry run.
   const mayWrite = abandons !== true || (await confirmUnlessDryRun(options, [plan]));
   if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
-  // The outcome is recorded only if the audit event was begun above.
   const moves = await event.runAndRecordOutcome(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
-  // `unread` lists the regions that could not be checked.
   if (moves.unread.length > 0) process.exitCode = EXIT.unreachable;
   else if (moves.open.length > 0) process.exitCode = EXIT.findings;
 }

@@ -14,15 +14,15 @@ import { type Answer, API } from "@patina/contract";
 import { agentsOf, type Fleet, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { askEach } from "./ask-each.js";
 import {
   withDestructiveOptions,
   type DestructiveFlags,
   confirmUnlessDryRun,
   dryRunUnlessYes,
 } from "../operations/destructive.js";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "./options.js";
+import { askEach } from "../steps/ask-each.js";
 
 interface QuarantineFlags extends CommonOptions {
   readonly region?: string;

@@ -1,25 +1,33 @@
 /**
- * Defines `patina revoke token|certificate|host|list`. A revocation permanently invalidates one credential, and by
- * default also the tokens that were created with it. Each subcommand identifies the credential, shows the plan, and has
- * `revoking.ts` send the revocation to the agents. `certificate` is implemented in `revoke-certificate.ts`.
+ * Implements `patina revoke token|certificate|host|list`. A revocation permanently invalidates one credential, and by
+ * default also the tokens that were created with it.
  */
+import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { clusterFlag, shellWord } from "@patina/health";
-import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
-import { idInJoinToken, readJoinToken, tokenId } from "@patina/security";
+import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
+import { replacedSerials, showFile } from "@patina/provisioning";
+import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
+import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../operations/destructive.js";
+import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.js";
 import { note, print, renderTable } from "../output.js";
-import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
-import { tokenPlan } from "./issued-tokens.js";
-import { loadFleet } from "./options.js";
-import { certificate } from "./revoke-certificate.js";
-import { findHost } from "./resolve-host.js";
-import { revokeCredential, revokedText, revokeHost } from "./revoking.js";
+import {
+  chosenToKeep,
+  issuedLines,
+  type KeepFlags,
+  takeOverTokens,
+  tokenPlan,
+  tokensRevokedWith,
+} from "../steps/issued-tokens.js";
+import { findHost } from "../steps/resolve-host.js";
+import { revokeCredential, type Revoked, revokedText, revokeHost } from "../steps/revoking.js";
+import { WorkerHostIndex } from "../steps/worker-host-index.js";
 import { revokeToken } from "./token.js";
-import { WorkerHostIndex } from "./worker-host-index.js";
 
 type Flags = ClusterOptions & DestructiveFlags;
 type TokenFlags = Flags & { join?: boolean; keepIssued?: boolean };
@@ -41,14 +49,14 @@ export function addRevoke(program: Command): void {
     .argument("<certificate>", "the certificate's file or serial number")
     .option("--keep-issued", "keep the tokens that were created with this certificate, with you as their issuer")
     .option("--keep <ids>", "like --keep-issued, but keep only these tokens (comma-separated)")
-    .action(certificate);
+    .action(revokeCertificate);
   revoking(revoke.command("host", { hidden: true }).description("shut a host out of gossip, publishing and the API"))
     .argument("<host>", "the host's worker name, address or node id, or a prefix of that id")
     .action(host);
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
 
-/** Revokes an API token, or a join token, with which new hosts join a region. `given` is the token or its id. */
+/** Revokes an API token, or a join token. `given` is the token or its id. */
 async function token(given: string, options: TokenFlags): Promise<void> {
   const fleet = await loadFleet(options);
   const cluster = clusterOf(options);
@@ -113,7 +121,7 @@ async function host(given: string, options: Flags): Promise<void> {
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   if (!(await confirmOrReportDryRun(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
   const otherAgents = fleet.regions[cluster]?.filter((it) => it.api !== api) ?? [];
-  const hostIndex = await WorkerHostIndex.fetchFrom(otherAgents); // Lists the region's hosts, for the advice below.
+  const hostIndex = await WorkerHostIndex.fetchFrom(otherAgents);
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =
@@ -135,4 +143,54 @@ async function list(options: ClusterOptions): Promise<void> {
       revocations.map(({ id, at, by }) => [id, at, by]),
     ),
   );
+}
+
+const SERIAL = /^[0-9a-f:]{16,60}$/i;
+
+async function revokeCertificate(given: string, options: Flags & KeepFlags): Promise<void> {
+  const fleet = await loadFleet(options);
+  const cluster = clusterOf(options);
+  const isSerial = !existsSync(given) && SERIAL.test(given);
+  const serial = isSerial ? given : await serialIn(given, cluster);
+  // The earlier certificates that this one replaced are revoked too. The newest comes last, because this command may be
+  // authenticating with it.
+  const replaced = isSerial ? [] : replacedSerials(given);
+  const ids = [...replaced, serial].map(certificateId);
+  const issuedTokens = await tokensRevokedWith(fleet, cluster, ids);
+  const tokensToKeep = chosenToKeep(issuedTokens, options);
+  const earlier = replaced.length === 0 ? "" : `, with the ${replaced.length} that it replaced,`;
+  const subject = `certificate ${serial}${earlier}`;
+  const plan = [`revoke ${subject} in ${cluster} permanently`, ...issuedLines(issuedTokens, tokensToKeep)];
+  if (!(await confirmOrReportDryRun(options, plan))) return;
+
+  const takenOver = await takeOverTokens(fleet, cluster, ids, tokensToKeep);
+  const revokedTokens: NonNullable<Revoked["tokens"]>[number][] = [];
+  for (const id of ids) {
+    const { tokens = [] } = await revokeCredential(fleet, cluster, id, takenOver);
+    revokedTokens.push(...tokens);
+  }
+  const answer = { revoked: certificateId(serial), replaced, tokens: revokedTokens, kept: tokensToKeep };
+  print(options.output, answer, () => revokedText(subject, answer));
+
+  const hasIssuedTokens = revokedTokens.length + tokensToKeep.length > 0;
+  if (isSerial && !hasIssuedTokens)
+    note("Agents keep no list of certificates, so they cannot check this serial number. Make sure that it is correct.");
+  if (callerCertificateId(fleet, cluster) === answer.revoked)
+    note(
+      `This command used that certificate. \`patina tls client --ca DIR --out DIR --name NAME --right operate\` issues a new one for ${cluster}.`,
+    );
+}
+
+async function serialIn(path: string, cluster: string): Promise<string> {
+  const shown = await showFile(path, systemNow().wallMs);
+  const [first] = "certificates" in shown ? shown.certificates : [];
+  if (first?.client !== undefined && first.cluster === cluster) return first.serial;
+  throw new AppError("bad-request", `${path} is not a client certificate for ${cluster}`, {
+    hint: `\`patina tls show ${shellWord(path)}\` describes it. For a member's certificate, use \`patina workers remove NAME ${clusterFlag(cluster)} --revoke\`.`,
+  });
+}
+
+function callerCertificateId(fleet: Fleet, cluster: string): string | undefined {
+  const keys = certificateFor(fleet, cluster, process.env);
+  return keys && certificateId(new X509Certificate(keys.certificate).serialNumber);
 }

@@ -13,11 +13,11 @@ import { whoText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.js";
+import { TIME_HELP, parseTimeForApi } from "../options/typed-times.js";
 import { note, print, renderTable } from "../output.js";
-import { queryHistoryWithFallback } from "./ask-journals.js";
+import { queryHistoryWithFallback } from "../steps/ask-journals.js";
 import { limitUpTo, outcomeText, withoutMilliseconds } from "./events.js";
-import { type CommonOptions, loadFleetForReading, withCommon } from "./options.js";
-import { TIME_HELP, parseTimeForApi } from "./typed-times.js";
 
 interface Flags extends CommonOptions {
   readonly region?: string;
@@ -58,8 +58,8 @@ async function timeline(flags: Flags): Promise<void> {
 }
 
 /**
- * Fetches the timeline from an agent that knows the whole fleet, normally a router (a global index server). The command
- * must also work during a router outage, so it then queries each region and merges the results.
+ * Fetches the timeline from an agent that knows the whole fleet, normally a router. The command must also work during a
+ * router outage, so it then queries each region and merges the results.
  */
 async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const ask = async (agent: PatinaClient): Promise<Timeline> => agentTimeline(agent, flags);

@@ -1,7 +1,7 @@
 /**
- * Implements `patina token create|list|extend|revoke`, which manage a cluster's bearer tokens for the HTTP API. Each
- * token grants one permission, which the flags and the API call a `right`. This file also implements `patina callers`,
- * which shows the clients that still lack a suitable credential before an operator enforces access control.
+ * Implements `patina token create|list|extend|revoke`, which manage a cluster's bearer tokens for the HTTP API. This
+ * file also implements `patina callers`, which shows the clients that still lack a suitable credential before an
+ * operator enforces access control.
  */
 import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
@@ -12,15 +12,13 @@ import { idInJoinToken, type KeyPair, signGrant } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { askEach } from "./ask-each.js";
 import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
 import { withAuditLogging } from "../operations/operation.js";
+import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.js";
 import { note, print, renderTable } from "../output.js";
-import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
-import { tokenPlan } from "./issued-tokens.js";
-import { loadFleet } from "./options.js";
-import { revokeAtEach, revokedText } from "./revoking.js";
-import { extendToken } from "./token-extend.js";
+import { askEach } from "../steps/ask-each.js";
+import { extendToken, tokenPlan } from "../steps/issued-tokens.js";
+import { revokeAtEach, revokedText } from "../steps/revoking.js";
 
 type TokenDocument = Answer<typeof API.createToken>;
 
@@ -109,7 +107,7 @@ async function createSigned(
 async function list(options: ClusterOptions): Promise<void> {
   const client = await agentOf(await loadFleet(options), options);
   const { tokens: apiTokens, join_tokens: joins = [] } = await client.call(API.listTokens);
-  // Join tokens let new hosts join the cluster. A token without a name is shown by the networks that may use it.
+  // A token without a name is shown by the networks that may use it.
   const tokens = [...apiTokens, ...joins];
   print(options.output, tokens, () => {
     const rows = tokens.map(

@@ -2,10 +2,10 @@
  * Implements `patina tour`, a self-checking demonstration on a real fleet in a temporary directory. It times each step,
  * and exits with 0 if all succeed:
  *
- * 1. Load sample app instances ("machines"), and look up where one app runs.
+ * 1. Load sample machines, and look up where one app runs.
  * 2. Kill one agent of `iad`, write without it, and let it catch up.
  * 3. Take a checkpoint of `iad`, delete all the region's data, and resolve the app from the other regions.
- * 4. Restore `iad`, and check that its digest, a hash of all its rows, and the app's placement are the same as before.
+ * 4. Restore `iad`, and check that its digest and the app's placement are the same as before.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -93,7 +93,6 @@ class Tour {
     check(manifest.digest === digest, "the checkpoint has the digest of the region");
     await this.#destroyRegion(fleet);
     await this.#resolveDuringOutage(fleet, app);
-    // Each restore starts a new numbered "generation" of the region, which replaces the previous one.
     const restored = await this.#timedStep(`restore ${REGION} from the checkpoint, as a new generation`, async () => {
       return restoreCluster({
         fleet: topology,
@@ -101,7 +100,6 @@ class Tour {
         from: "latest",
         mode: "restore",
         reason: "restore",
-        // Proves to the backup store that the checkpoints belong to this fleet.
         claimant: storeOwnershipEvidence(topology, REGION),
         onProgress: () => undefined,
         say: () => undefined,
@@ -225,7 +223,6 @@ function regionsText({ regions }: Placement): string {
   return parts.sort().join(", ");
 }
 
-/** Ends the tour if an expectation is not met. */
 function check(condition: boolean, what: string): void {
   if (!condition) throw new AppError("divergence", `the tour expected that ${what}`);
 }

@@ -1,7 +1,6 @@
 /**
- * Reads and writes the user's contexts, which are stored in `~/.config/patina/contexts.json`. As in kubectl, a context
- * is a saved name for a fleet. `patina context` edits them, and other commands use the current one when no fleet is
- * specified.
+ * Reads and writes the user's contexts, which are stored in `~/.config/patina/contexts.json`. `patina context` edits
+ * them, and other commands use the current one when no fleet is specified.
  */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";

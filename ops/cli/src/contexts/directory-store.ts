@@ -1,7 +1,7 @@
 /**
- * To open a fleet's checkpoint (backup) store, the CLI needs its URL and any key. Running agents report the URL, but
- * never the key. This file looks for both in a local directory that `patina fleet init` may have created. The user may
- * manage several fleets, so the directory counts only if it belongs to the fleet that the CLI is using.
+ * To open a fleet's checkpoint store, the CLI needs its URL and any key. Running agents report the URL, but never the
+ * key. This file looks for both in a local directory that `patina fleet init` may have created. The user may manage
+ * several fleets, so the directory counts only if it belongs to the fleet that the CLI is using.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,7 @@
 /**
- * Given one agent's URL (its `api`), the CLI discovers the whole fleet, one cluster at a time. A cluster is a region or
- * the global tier. This file asks a cluster's agents for its members, its checkpoint store and the routers' addresses.
- * The `remembered` fleet, which the previous discovery saved, supplies more addresses to try.
+ * Given one agent's URL (its `api`), the CLI discovers the whole fleet, one cluster at a time. This file asks a
+ * cluster's agents for its members, its checkpoint store and the routers' addresses. The `remembered` fleet, which the
+ * previous discovery saved, supplies more addresses to try.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, isUpFor } from "@patina/base";
@@ -27,7 +27,7 @@ export interface Cluster {
   readonly unheard?: ReadonlyMap<string, string>;
   /** The URL of the checkpoint store. */
   readonly store: string | undefined;
-  /** The URLs of the routers, which are the agents of the global tier. */
+  /** The URLs of the routers. */
   readonly routers: readonly string[];
   /** The URL of the agent that responded, if any did. */
   readonly respondingApi: string | undefined;

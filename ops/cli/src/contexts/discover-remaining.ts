@@ -1,7 +1,7 @@
 /**
  * A user names one agent, say in `iad`, and the CLI has to find the whole fleet. That agent has already described `iad`
- * and listed the routers (the global index servers). This file asks the routers for the other regions' agent URLs, and
- * each region for its members. Where nobody responds, it uses the `remembered` fleet from the previous discovery.
+ * and listed the routers. This file asks the routers for the other regions' agent URLs, and each region for its
+ * members. Where nobody responds, it uses the `remembered` fleet from the previous discovery.
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";

@@ -2,8 +2,8 @@
  * Reads what the operator's local files say about a fleet, without contacting any agent. The files have two uses:
  *
  * - With `--fleet`, they describe the whole fleet (`fleetInFiles`).
- * - For a fleet that was discovered over the network, they supply only the URL and key of the checkpoint store, which
- *   holds the backups (`findStoreBesideCerts` and `withStoreKeyAndFallback`).
+ * - For a fleet that was discovered over the network, they supply only the URL and key of the checkpoint store
+ *   (`findStoreBesideCerts` and `withStoreKeyAndFallback`).
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";

@@ -1,7 +1,7 @@
 /**
  * Writes the configuration of the local fleet that `patina dev` and `patina tour` run: an `agent.toml` for each agent,
  * and the `fleet.json` through which other commands find the agents. The `Layout` has already assigned the directories
- * and ports. A regional agent is called a worker, and a global agent a router.
+ * and ports.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,6 @@ export function writeLayout(layout: Layout, shape: FleetShape): void {
   for (const agent of layout.agents) {
     makeDirectoryDurably(join(agent.node_dir, ".."));
     const base = baseSettings(agent, layout, shape);
-    // `featureSections` drops the sections that this tier's configuration schema does not have.
     const integrations = shape.hasIntegrations === true ? featureSections(agent.role, integrationsOf(agent)) : {};
     const tier = agent.role === "regional" ? workerSettings(agent, layout, shape) : routerSettings(agent, layout);
     writeDurably(agent.config, stringify({ ...base, ...integrations, ...tier }));

@@ -1,7 +1,6 @@
 /**
- * Replays a trace into a fleet, for `patina dev --trace`. A trace is a recorded sequence of machines being created,
- * started and deleted. It is replayed faster than it was recorded, and the events that become due within one tick of
- * real time are written together.
+ * Replays a trace into a fleet, for `patina dev --trace`. It is replayed faster than it was recorded, and the events
+ * that become due within one tick of real time are written together.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Fleet } from "@patina/operator";

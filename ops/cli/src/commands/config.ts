@@ -1,0 +1,44 @@
+/**
+ * Implements `patina config check FILE`, which finds problems that would keep an agent from starting or working,
+ * without starting it. The checks themselves are in @patina/provisioning. This file prints their findings, also for
+ * `patina join`.
+ */
+import { checkAgent, type Finding, settingsBeforeReload } from "@patina/provisioning";
+import type { Command } from "commander";
+import { pc } from "../colours.js";
+import { outputOption } from "../options/output-option.js";
+import { type OutputFormat, print } from "../output.js";
+
+/** The exit status for a failed check. An agent with an invalid configuration exits with the same status. */
+export const EXIT_CONFIG = 78;
+
+export function addConfig(program: Command): void {
+  defineCheck(program.command("config").description("check an agent's configuration").command("check"));
+  defineCheck(program.command("check", { hidden: true }));
+}
+
+function defineCheck(command: Command): void {
+  command
+    .description(
+      "check an agent's configuration, schema, certificates, checkpoint store and peers without starting the agent",
+    )
+    .argument("<file>", "the agent's configuration file")
+    .addOption(outputOption())
+    .action(check);
+}
+
+async function check(file: string, { output }: { output: OutputFormat }): Promise<void> {
+  const findings = await checkAgent(file, process.env, { started: settingsBeforeReload(file, process.env) });
+  const isGood = findings.every(({ level }) => level === "note");
+  print(output, { ok: isGood, findings }, () => findingsText(file, findings));
+  if (!isGood) process.exitCode = EXIT_CONFIG;
+}
+
+export function findingsText(file: string, findings: readonly Finding[]): string {
+  const isGood = findings.every(({ level }) => level === "note");
+  const lines = findings.map(({ what, level, text, hint }) => {
+    const label = level === "problem" ? pc.red("problem") : pc.yellow("note   ");
+    return `${label}  ${what}: ${text}${hint === undefined ? "" : `\n         ${pc.dim(hint)}`}\n`;
+  });
+  return `${lines.join("")}${isGood ? pc.green(`${file} is good`) : pc.red(`${file} has problems`)}\n`;
+}

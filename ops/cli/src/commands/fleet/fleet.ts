@@ -1,0 +1,178 @@
+/**
+ * Defines the `patina fleet` command group, and implements `token` and `list`. These commands work on the fleet
+ * directory on the operator's workstation, which holds the CAs and the list of hosts (`machines`).
+ */
+import { PatinaClient } from "@patina/api/client";
+import { RETENTION_POLICIES } from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import { useCaller } from "@patina/operator";
+import { apiOf, createJoinToken, FleetDir } from "@patina/provisioning";
+import { nodeOfKey, readJoinToken } from "@patina/security";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { pc } from "../../colours.js";
+import { withDestructiveOptions } from "../../operations/destructive.js";
+import { withAuditLogging } from "../../operations/operation.js";
+import { withDir, withLocations, withSsh } from "../../options/dir-option.js";
+import { parseDurationOption } from "../../options/options.js";
+import { outputOption } from "../../options/output-option.js";
+import { passRegionTo, withRegion, withRegions } from "../../options/region-option.js";
+import { note, type OutputFormat, print, renderTable } from "../../output.js";
+import { addHost } from "./add.js";
+import { init } from "./init.js";
+import { addKeyCommands } from "./keys.js";
+import { addMoveStore } from "./move-store.js";
+import { addSetStore } from "./own-store.js";
+import { removeHost } from "./remove.js";
+import { addRegionForget } from "./retire-region.js";
+import { printSettings } from "./settings.js";
+import { withKeyOptions } from "./store-key.js";
+
+const TOKEN_MS = 90 * 86_400_000;
+
+export function addFleet(program: Command): void {
+  const fleet = program.command("fleet").description("set up a fleet, and manage its CAs and join bundles");
+  defineInit(fleet);
+  defineAdd(fleet);
+  defineToken(fleet);
+  defineRemove(fleet);
+  subcommand(fleet, "list", "list the hosts in the fleet directory").addOption(outputOption()).action(list);
+  subcommand(
+    fleet,
+    "settings",
+    "print the commands that recreate the fleet's settings, without secrets, for your backup",
+  )
+    .addOption(outputOption())
+    .action(printSettings);
+  addKeyCommands(fleet);
+  addSetStore(fleet);
+  addMoveStore(fleet);
+  addRegionForget(fleet, "retire");
+}
+
+function subcommand(fleet: Command, name: string, description: string): Command {
+  return withDir(fleet.command(name).description(description));
+}
+
+function defineInit(fleet: Command): void {
+  const command = withRegions(
+    withKeyOptions(subcommand(fleet, "init", "create a fleet, or change its settings")),
+    "the fleet's regions (repeatable); not needed when you change the settings of an existing fleet",
+    ["checkpoints", "retention", "standalone", "dns", "register", "env", "encrypt", "sign", "checkpointKey"],
+  );
+  withLocations(command)
+    .option(
+      "--checkpoints <url>",
+      "the checkpoint store of all clusters without their own: s3://bucket/prefix?region=…, or a file:///directory that all hosts share",
+    )
+    .addOption(
+      new Option(
+        "--retention <policy>",
+        "the policy by which agents delete old checkpoints, or `none` to never delete any (default: standard, or none in a rebuilt fleet)",
+      ).choices(["none", ...Object.keys(RETENTION_POLICIES)]),
+    )
+    .option("--standalone", "run the fleet as a single region without routers")
+    .option("--dns <[host:]port>", "serve DNS for patina.internal at this address on every worker")
+    .option("--no-dns", "remove the --dns setting")
+    .option("--register <flags>", "run `patina register` on every worker, with flags such as '--docker'")
+    .option("--no-register", "remove the --register setting; registrars that are already running keep their flags")
+    .option("--env <name...>", "copy these environment variables, such as S3 credentials, into every join bundle")
+    .option("--no-env", "remove all variables that were added with --env")
+    .action(init);
+}
+
+function defineAdd(fleet: Command): void {
+  const description = "add a worker or a router and create its join bundle, or recreate an existing host's bundle";
+  withSsh(withRegion(subcommand(fleet, "add", description), { orGlobal: true }))
+    .argument("<name>", "the host's name, unique in its cluster")
+    .requiredOption(
+      "--address <host>",
+      "the DNS name or IP address at which other hosts reach this host; a router may share a worker's address",
+    )
+    .addOption(
+      new Option("--install <package>", "like --ssh, but first install this Debian package on the host").implies({
+        ssh: true,
+      }),
+    )
+    .option("--out <file>", "where to write the join bundle (default: NAME.machine)")
+    .option("--signer", "let this worker issue certificates to hosts that enrol with a token from `patina fleet token`")
+    .option("--days <days>", "how long the host's certificates are valid (default: until the CA expires)", wholeDays)
+    .action(passRegionTo(addHost));
+}
+
+function defineToken(fleet: Command): void {
+  const description = "create a join token with which any number of hosts can enrol in a region";
+  withAuditLogging(withRegion(subcommand(fleet, "token", description)))
+    .addOption(
+      new Option("--expires <time>", "how long the token is valid")
+        .argParser(parseDurationOption)
+        .default(TOKEN_MS, "90d"),
+    )
+    .option("--network <cidr...>", "accept only hosts in these networks, such as 10.1.0.0/16", [])
+    .addOption(outputOption())
+    .action(passRegionTo(token));
+}
+
+function defineRemove(fleet: Command): void {
+  withDestructiveOptions(withRegion(withDir(fleet.command("remove", { hidden: true })), { orGlobal: true }))
+    .description("remove a host from the fleet directory, and revoke its certificate")
+    .argument("<name>")
+    .option("--keep-valid", "keep the certificate valid for a later `fleet add`, and contact no agent")
+    .action(passRegionTo(removeHost));
+}
+
+function wholeDays(text: string): number {
+  if (!/^[1-9]\d{0,4}$/.test(text)) throw new InvalidArgumentError("Write a whole number of days, such as 730.");
+  return Number(text);
+}
+
+interface TokenFlags {
+  readonly dir: string;
+  readonly expires: number;
+  readonly network: readonly string[];
+  readonly output: OutputFormat;
+}
+
+async function token(region: string, { dir, expires: forMs, network: networks, output }: TokenFlags): Promise<void> {
+  const fleet = new FleetDir(dir);
+  const { expiresMs, ...made } = await createJoinToken(fleet, region, { forMs, networks });
+  const expires = new Date(expiresMs).toISOString();
+  print(output, { ...made, expires }, () => `${made.token}\n`);
+  note(`Anyone with this token can become a worker of ${region} until ${expires}. Its id is ${made.id}.`);
+  note(pc.dim(`  patina join ${made.signers.join(" ")} --token TOKEN     # on each host`));
+  await announceJoinToken(fleet, made.token, made.signers);
+}
+
+function list({ dir, output }: { dir: string; output: OutputFormat }): void {
+  const { machines } = new FleetDir(dir).read();
+  print(output, machines, () => {
+    return renderTable(
+      ["cluster", "host", "API", "role"],
+      machines.map((each) => [each.cluster, each.name, apiOf(each), each.signer === true ? "signer" : ""]),
+    );
+  });
+}
+
+const ANNOUNCE_TIMEOUT_MS = 3000;
+
+/**
+ * A join token is created offline, so the region would learn of it only on first use. This tells the signers right
+ * away, so that the region can list the token and warn before it expires.
+ *
+ * A failure only prints a note, because the token is valid even if it is not recorded.
+ */
+async function announceJoinToken(dir: FleetDir, token: string, signers: readonly string[]): Promise<void> {
+  const { id, expiresMs, networks, authorityKey } = await readJoinToken(token);
+  const body = { id, expires_ms: expiresMs, networks, authority: nodeOfKey(authorityKey) };
+  try {
+    useCaller(dir.agents(), process.env);
+    await Promise.any(
+      signers.map(async (api) =>
+        new PatinaClient(api, { timeoutMs: ANNOUNCE_TIMEOUT_MS }).call(API.recordJoinToken, { body }),
+      ),
+    );
+  } catch {
+    note(
+      "No signer has recorded the token, so it appears in token lists and expiry warnings only after its first use.",
+    );
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Implements `patina fleet settings`, which prints the commands that give a new fleet directory the settings of this
+ * one. A rebuilt fleet cannot take them from the checkpoint store, because whoever can write there would then configure
+ * every host. The commands name each secret by a variable or a file, so they can be kept in version control.
+ */
+import { shellWord } from "@patina/health";
+import { FleetDir, type FleetPlan, hasS3Identity } from "@patina/provisioning";
+import { clusterFlag } from "../../options/region-option.js";
+import { note, type OutputFormat, print } from "../../output.js";
+
+/** A command or some of its flags, with the secrets that the operator has to supply for it. */
+interface Part {
+  readonly text: string;
+  readonly needs?: readonly string[];
+}
+
+/** A URL with a user or a query, either of which may hold a credential. */
+const PRIVATE_URL = /(\w+:\/\/\S*[@?]\S*)/;
+/** `--location` accepts no exponent, which a smaller number would be printed with. */
+const COORDINATE_DECIMALS = 6;
+
+export function printSettings({ dir, output }: { readonly dir: string; readonly output: OutputFormat }): void {
+  const fleet = new FleetDir(dir);
+  const plan = fleet.read();
+  const ownStores = Object.entries(plan.own_stores ?? {}).filter(([cluster]) => !plan.retired.includes(cluster));
+  const parts = [initCommand(fleet, plan), ...ownStores.map(([cluster, url]) => setStoreCommand(fleet, cluster, url))];
+  const commands = parts.map(({ text }) => text);
+  const needs = parts.flatMap((part) => part.needs ?? []);
+  const comments = [
+    "These commands recreate the fleet's settings. See ops/runbooks/lost-everything.md.",
+    ...needs.map((need) => `Needs ${need}.`),
+    ...plan.retired.map((region) => `The retired region ${region} is left out.`),
+  ];
+  print(output, { commands, needs }, () => [...comments.map((line) => `# ${line}`), ...commands, ""].join("\n"));
+}
+
+function initCommand(fleet: FleetDir, plan: FleetPlan): Part {
+  const { regions, locations, standalone, checkpoints, retention, dns, register } = plan;
+  const located = Object.entries(locations).filter(([region]) => regions.includes(region));
+  const rounded = (degrees: number): number => Number(degrees.toFixed(COORDINATE_DECIMALS));
+  return commandOf([
+    { text: `patina fleet init ${regions.map(clusterFlag).join(" ")}${standalone === true ? " --standalone" : ""}` },
+    ...located.map(([region, { lat, lon }]) => ({ text: `--location ${region}=${rounded(lat)},${rounded(lon)}` })),
+    flag("--checkpoints", checkpoints),
+    fleet.repairAndReadStoreKey() && keyFlag("checkpoint-key.json", "checkpoint-key.json"),
+    flag("--retention", retention),
+    ...variablesInUse(fleet, plan).map((name) => ({ text: `--env ${name}`, needs: [`the variable ${name}`] })),
+    flag("--dns", dns),
+    register === undefined ? undefined : registerFlag(register),
+  ]);
+}
+
+function setStoreCommand(fleet: FleetDir, cluster: string, url: string): Part {
+  const file = `${cluster}.env`;
+  return commandOf([
+    { text: `patina fleet set-store ${shellWord(url)} ${clusterFlag(cluster)}` },
+    keyFlag(`${cluster}.checkpoint-key.json`, `stores/${cluster}/checkpoint-key.json`),
+    hasS3Identity(fleet.storeOf(cluster).variables)
+      ? { text: `--credentials ${file}`, needs: [`./${file}, with an access key for the store of ${cluster}`] }
+      : { text: "--no-credentials" },
+  ]);
+}
+
+/** The credentials of a shared store stay in the directory after its last cluster has left, but no host gets them. */
+function variablesInUse(fleet: FleetDir, { checkpoints, own_stores: own }: FleetPlan): string[] {
+  const hasOnlyOwnStores = checkpoints === undefined && own !== undefined;
+  return Object.keys(fleet.variables() ?? {}).filter((name) => !(hasOnlyOwnStores && hasS3Identity({ [name]: "" })));
+}
+
+function flag(name: string, value: string | undefined): Part | undefined {
+  return value === undefined ? undefined : { text: `${name} ${shellWord(value)}` };
+}
+
+function keyFlag(file: string, original: string): Part {
+  return { text: `--checkpoint-key ${file}`, needs: [`./${file}, a copy of the fleet directory's ${original}`] };
+}
+
+/** Replaces each private URL with a variable, without which the shell refuses to run the command. */
+function registerFlag(flags: string): Part {
+  const needs: string[] = [];
+  const pieces = flags.split(PRIVATE_URL).map((piece) => {
+    if (!PRIVATE_URL.test(piece)) return piece === "" ? "" : shellWord(piece);
+    const name = `REGISTER_URL_${needs.length + 1}`;
+    needs.push(`the variable ${name}, for a URL in --register that may contain a secret`);
+    return `"\${${name}:?}"`;
+  });
+  return { text: `--register ${pieces.join("")}`, needs };
+}
+
+function commandOf(lines: readonly (Part | undefined)[]): Part {
+  const parts = lines.filter((part) => part !== undefined);
+  return { text: parts.map(({ text }) => text).join(" \\\n  "), needs: parts.flatMap(({ needs = [] }) => needs) };
+}
+
+export function remindToBackUpSettings(): void {
+  note("Keep the output of `patina fleet settings` away from this workstation, so that you can rebuild the fleet.");
+}

@@ -1,0 +1,9 @@
+/** How `patina import` selects its cluster. */
+import { expect, test } from "vitest";
+import { agentFinder } from "./import.js";
+
+test("the target is reported as missing only if neither option is given", async () => {
+  const fleet = { regions: {}, global: [] };
+  expect(() => agentFinder(fleet, {})).toThrow("the target is missing");
+  await expect(agentFinder(fleet, { region: "global", global: true })()).rejects.toThrow("router");
+});

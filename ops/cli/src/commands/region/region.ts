@@ -1,0 +1,89 @@
+/**
+ * Defines the `patina region` command group, and the hidden `patina global`, which keeps older command names working.
+ */
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import type { Command } from "commander";
+import { withDestructiveOptions } from "../../operations/destructive.js";
+import { withDir, withLocations } from "../../options/dir-option.js";
+import { withCommon } from "../../options/options.js";
+import { passRegionTo, withRegion, withRegions } from "../../options/region-option.js";
+import { checkpointArgument } from "../../options/typed-times.js";
+import type { InitFlags } from "../fleet/init.js";
+import { addRegionRetire } from "../fleet/retire-region.js";
+import { addRegionDrain } from "./drain.js";
+import { readmit, REGIONS, restore, type RestoreFlags, rollback, type RollbackFlags } from "./restore.js";
+import { addRegionSplit } from "./split.js";
+import { addRegionUndo } from "./undo.js";
+
+const CHECKPOINT_HELP =
+  "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
+const KEEP_LEASED_HELP = "keep the machines that registrars and schedulers hold under leases as they are now";
+
+const AT_ONCE = [
+  "--at-once",
+  "restart all agents together: the old data goes sooner, but lookups fail meanwhile",
+] as const;
+
+export function addRegion(program: Command): void {
+  const region = program
+    .command("region")
+    .description("undo a bad write; add, drain, restore, roll back, split or retire a region");
+  addRegionAdd(region);
+  addRegionDrain(region);
+  withRestoreOptions(withRegion(region.command("restore"), { orGlobal: true }))
+    .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
+    .option("--source-key-file <file>", "the key file for --source, if that store is signed or encrypted")
+    .option("--keep-leased", `with --replace, ${KEEP_LEASED_HELP}`)
+    .action(passRegionTo(restore));
+  withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true }))
+    .option("--keep-leased", KEEP_LEASED_HELP)
+    .action(passRegionTo(rollback));
+  withDestructiveOptions(withCommon(withRegion(region.command("readmit"))))
+    .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
+    .action(passRegionTo(readmit));
+  addRegionUndo(region);
+  addRegionSplit(region);
+  addRegionRetire(region);
+  const global = program
+    .command("global", { hidden: true })
+    .description("old names of `region restore --global` and `region rollback --global`");
+  withRestoreOptions(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
+    restore(GLOBAL_CLUSTER, options),
+  );
+  withRollbackOptions(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
+    rollback(GLOBAL_CLUSTER, options),
+  );
+  withDestructiveOptions(withCommon(global.command("rebuild")))
+    .description("discard the index, and build it from the regions again")
+    .option(...AT_ONCE)
+    .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
+}
+
+function withRestoreOptions(command: Command): Command {
+  const from = `${CHECKPOINT_HELP}. With --global, \`${REGIONS}\` builds the index from the regions`;
+  return withDestructiveOptions(
+    withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")),
+  )
+    .requiredOption("--from <checkpoint>", from, checkpointArgument)
+    .option(...AT_ONCE)
+    .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
+    .option("--replace", "replace existing data; agents restart, and keep their old data directories");
+}
+
+function withRollbackOptions(command: Command): Command {
+  return withDestructiveOptions(
+    withCommon(command.description("reset a running cluster to a checkpoint, as a new generation")),
+  )
+    .option(...AT_ONCE)
+    .requiredOption("--to <checkpoint>", CHECKPOINT_HELP, checkpointArgument);
+}
+
+/** The action is imported on demand, so that other `region` commands do not load the code that generates keys. */
+function addRegionAdd(region: Command): void {
+  const command = region
+    .command("add")
+    .description("add a region with its own CA to the fleet directory, or bring back a retired region");
+  withLocations(withDir(withRegions(command, "the new region (repeatable)"))).action(async (flags: InitFlags) =>
+    (await import("../fleet/init.js")).addRegions(flags),
+  );
+}

@@ -1,0 +1,185 @@
+/**
+ * Words the plan and the result of `patina region restore` and `patina region rollback`. The plan has one line per
+ * consequence, such as "restart its 3 running agents".
+ */
+import { clusterFlag } from "@patina/health";
+import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
+import { type RestoredCluster, type RestorePlan, switchingLines } from "@patina/restore";
+import { counted, renderTable } from "../../output.js";
+
+/** `isCopy` means that the data comes from another fleet's store. */
+export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
+  const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
+  const schemas = schemaLines(plan);
+  const restart = [...restartLines(plan, fleet), ...switchingLines(plan)];
+  if (checkpoint === null)
+    return ["discard the index, and build it from the regions", ...userTableLines(plan), ...restart, ...schemas];
+  const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...restart];
+  if (running.length > 0) lines.push(revertedText(changed, isCopy));
+  lines.push(...leaseLines(plan), `restore ${rowsText(rows)}`);
+  if (damaged.length > 0) lines.push(`give up ${counted(damaged.length, "damaged checkpoint")}`);
+  return [...lines, ...schemas];
+}
+
+/** Unreachable agents may be running if the command uses a tunnel, or if their checkpoints are recent. */
+function restartLines({ cluster, running, mayBeRunning }: RestorePlan, fleet: Fleet): string[] {
+  const lines: string[] = [];
+  if (running.length > 0) lines.push(`restart its ${counted(running.length, "running agent")}`);
+  const unreachable = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
+  const isThroughTunnel = entryAgentOf(fleet) !== undefined;
+  if (unreachable.length > 0 && isThroughTunnel)
+    lines.push(
+      `restart ${counted(unreachable.length, "agent")} that this host cannot reach and that may be RUNNING, and revert later writes there`,
+    );
+  if (mayBeRunning !== undefined)
+    lines.push(
+      `warning: no agent of ${cluster} responds, but one took a checkpoint ${mayBeRunning.ageSeconds} s ago. Any agents that are still running will be ROLLED BACK`,
+    );
+  return lines;
+}
+
+/**
+ * Describes what a rebuild of the index does to the user's own tables in the global tier. A plan resumed from an
+ * interrupted run of 0.4.0 lacks this information.
+ */
+function userTableLines({ ownTables }: RestorePlan): string[] {
+  if (ownTables === undefined) return [];
+  const { kept, lost, damage } = ownTables;
+  const lines: string[] = [];
+  if (Object.keys(kept).length === 0) {
+    lines.push("keep none of your own tables, because no reachable router and no intact checkpoint has a copy");
+  } else {
+    lines.push(`keep your own tables, with these rows: ${countsText(kept)}`);
+    lines.push("put aside any later writes to those tables, so pause their writers first");
+  }
+  if (lost.length > 0) lines.push(`LOSE your tables ${lost.join(", ")}: no copy of them is left`);
+  if (damage !== undefined) lines.push(`give up any of your rows that only a damaged checkpoint has: ${damage}`);
+  return lines;
+}
+
+function schemaLines({ schemaChange, schemaFiles = [] }: RestorePlan): string[] {
+  const { removes = [], redefines = [], adds = [] } = schemaChange ?? {};
+  return [
+    ...removes.map((name) => `REMOVE ${kindOf(name)} ${name}`),
+    ...redefines.map((name) => `redefine ${name}`),
+    ...adds.map((what) => `add ${what}`),
+    ...schemaFiles.map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`),
+  ];
+}
+
+/** `name` has the form `notes`, `machines.zone` or `machines.@app`. */
+function kindOf(name: string): string {
+  if (name.includes(".@")) return "annotation";
+  return name.includes(".") ? "column" : "table";
+}
+
+function revertedText(changed: RestorePlan["changed"], isCopy: boolean): string {
+  if (isCopy) return "replace all rows that the region has now";
+  return countsText(changed) === NO_ROWS
+    ? "revert any later writes (no changed row was found)"
+    : `revert at least ${rowsText(changed)}`;
+}
+
+const NAMED_MAX = 5;
+
+/** The plan's lines about leases. They follow the line that counts all reverted rows. */
+function leaseLines({ leased }: RestorePlan): string[] {
+  if (leased === undefined) return [];
+  const counts = Object.entries(leased.rows);
+  const total = counts.reduce((sum, [, rows]) => sum + rows, 0);
+  const changed = `${counted(total, "changed row")} (${listed(counts.map(([lease, rows]) => `${rows} of ${lease}`))})`;
+  const lines: string[] = [];
+  if (leased.isKept) lines.push(`keep leased rows as they are now${total > 0 ? `, which exempts ${changed}` : ""}`);
+  else if (total > 0)
+    lines.push(
+      `warning: leases cover ${changed}. Dead machines may return, and running machines may disappear. Add --keep-leased unless these rows are the bad data`,
+    );
+  if (leased.unread.length > 0) lines.push(`warning: the leased rows of ${listed(leased.unread)} could not be counted`);
+  return lines;
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return names.slice(0, NAMED_MAX).join(", ") + more;
+}
+
+const NO_ROWS = "none";
+
+/**
+ * If the command is interrupted, the agents may still complete the restore. Running the command again then has nothing
+ * left to do, and its result has `resumed: "followed"`.
+ */
+function alreadyRestoredText({ cluster, generation }: RestoredCluster): string {
+  return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an interrupted run had started.
+Writes since then are kept. To revert them too, run the command once more.\n`;
+}
+
+/** Returns the text that a dry run prints after the plan. */
+export function dryRunText(plan: RestoredCluster, mode: "restore" | "replace" | "rollback"): string {
+  if (plan.resumed === "followed") return alreadyRestoredText(plan);
+  const { cluster, checkpoint, checkpoints, storedBytes, rows, running, generation } = plan;
+  const tokens =
+    mode === "rollback" ? "its current tokens" : counted(plan.tokens ?? rows["_patina_tokens"] ?? 0, "token");
+  const download =
+    checkpoint === null
+      ? ""
+      : ` Each agent would download ${counted(storedBytes, "byte")} (${counted(checkpoints, "checkpoint")}).`;
+  const flag = mode === "restore" && running.length > 0 ? "with --replace instead of --dry-run" : "without --dry-run";
+  return `${remarks(plan)}${cluster} would start generation ${generation} with ${rowsText(rows)} and ${tokens}.${download}
+Nothing was changed. To carry out the plan, run the command again ${flag}.\n`;
+}
+
+export function restoredText(result: RestoredCluster, took: string): string {
+  if (result.resumed === "followed") return alreadyRestoredText(result);
+  const { cluster, checkpoint, generation, rows, agents } = result;
+  const table = renderTable(
+    ["agent", "state", "old data"],
+    agents.map(({ agent, state, quarantine: dir }) => [agent, state, dir ?? "beside its node_dir, if it had any"]),
+  );
+  return `${cluster} is restored from ${checkpoint ?? ""} as generation ${generation} in ${took}: ${countsText(rows)}\n${remarks(result)}${table}`;
+}
+
+export function rolledBackText(result: RestoredCluster, took: string): string {
+  if (result.resumed === "followed") return alreadyRestoredText(result);
+  const agents = renderTable(
+    ["agent", "state"],
+    result.agents.map(({ agent, state }) => [agent, state]),
+  );
+  return `${resetText(result)}${result.cluster} started generation ${result.generation} after ${took}\n${agents}`;
+}
+
+function resetText(plan: RestoredCluster): string {
+  const { cluster, checkpoint, takenAt, changed } = plan;
+  if (checkpoint === null)
+    return `${cluster} begins with the apps that the regions have now, and keeps its tokens${keptText(plan)}\n`;
+  const table = renderTable(["table", "rows that change, at least"], Object.entries(changed));
+  return `${cluster} was reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
+}
+
+function keptText({ ownTables }: RestorePlan): string {
+  const rows = countsText(ownTables?.kept ?? {});
+  return rows === NO_ROWS ? "" : ` and your own rows: ${rows}`;
+}
+
+/** Describes the other checkpoints that were merged into the restore, and newer ones that were skipped as damaged. */
+function remarks({ cluster, merged, damaged, takenAt, leased }: RestoredCluster): string {
+  let text = leased?.isKept === true ? "leased rows are kept, even if they are counted as changed\n" : "";
+  for (const id of merged)
+    text += `merged with ${id}, which has further writes; those writes are kept, even if their rows are counted as changed\n`;
+  const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");
+  if (names !== "")
+    text += `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing, including revocations. Check \`patina token list ${clusterFlag(cluster)}\`\n`;
+  return text;
+}
+
+/** Formats row counts as `900 rows in machines, 1 row in notes`, without Patina's internal tables. */
+function rowsText(counts: Readonly<Record<string, number>>): string {
+  const userTables = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
+  return userTables.map(([table, rows]) => `${counted(rows, "row")} in ${table}`).join(", ") || "no rows";
+}
+
+/** Like `rowsText`, in the shorter form `machines 900, notes 1`. */
+function countsText(counts: Readonly<Record<string, number>>): string {
+  const userTables = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
+  return userTables.map(([table, rows]) => `${table} ${rows}`).join(", ") || NO_ROWS;
+}

@@ -1,0 +1,199 @@
+/**
+ * Implements the three `patina region` commands that start a new generation of a cluster.
+ *
+ * - `restore` brings back a cluster that has lost its data.
+ * - `rollback` resets a running cluster to an earlier checkpoint.
+ * - `readmit` lets a region publish its apps again after it lost everything and started over.
+ */
+import { openSource } from "@patina/backup";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
+import { agentsOf, callerName, type Fleet, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/operator";
+import {
+  readmitRegion,
+  removeOwnTempDirs,
+  restoreCluster,
+  type RestoreCluster,
+  type RestoredCluster,
+} from "@patina/restore";
+import { systemNow } from "@patina/system";
+import { pc } from "../../colours.js";
+import { storeOwnershipEvidence } from "../../contexts/claimant.js";
+import { withSavedSecrets } from "../../contexts/directory-store.js";
+import { confirmOrReportDryRun, confirmUnlessDryRun, type DestructiveFlags } from "../../operations/destructive.js";
+import { removeOnInterrupt, setInterruptMessage } from "../../operations/interruption.js";
+import { userAtHost } from "../../operations/operation.js";
+import { type CommonOptions, loadFleet } from "../../options/options.js";
+import { note, print, seconds } from "../../output.js";
+import { warnOfStaleIndexApps } from "../../steps/ghosts.js";
+import { movesText } from "../../steps/moves-text.js";
+import { restoreProgress } from "./restore-progress.js";
+import { dryRunText, planLines, restoredText, rolledBackText } from "./restore-text.js";
+
+export interface RestoreFlags extends RunFlags {
+  readonly from: string;
+  readonly replace?: boolean;
+  /** The URL of another fleet's checkpoint store, from which to copy the data. */
+  readonly source?: string;
+  readonly sourceKeyFile?: string;
+}
+
+export interface RollbackFlags extends RunFlags {
+  /** The checkpoint to roll back to. It is absent when the global index is rebuilt from the regions. */
+  readonly to?: string;
+}
+
+/** The value of `--from` that rebuilds the global index from the regions. */
+export const REGIONS = "regions";
+
+export async function restore(cluster: string, options: RestoreFlags): Promise<void> {
+  const { from, replace, dryRun, output } = options;
+  // A rollback without `to` rebuilds the index from the regions.
+  if (from === REGIONS && cluster === GLOBAL_CLUSTER) return rollback(cluster, options);
+  const source =
+    options.source === undefined
+      ? undefined
+      : await openSource(
+          { ...(await withSavedSecrets(options.source, { ...options, keyFile: options.sourceKeyFile })), cluster },
+          note,
+        );
+  const mode = replace === true ? "replace" : "restore";
+  const { result, took, moves } = await runRestore({ cluster, action: "restore" }, options, async (common) =>
+    restoreCluster({ ...common, from, source, mode, reason: "restore" }),
+  );
+  print(output, { ...result, moves }, () => {
+    if (dryRun === true) return dryRunText(result, mode);
+    return restoredText(result, took) + (moves ? movesText(moves) : "");
+  });
+  if (dryRun === true || result.started) return;
+  note(
+    "No agent answers. Each one restores itself when it starts (`npm start`, or your service manager), or within a minute if it is running but unreachable from this host.",
+  );
+  if (cluster !== GLOBAL_CLUSTER)
+    note(
+      "Once the agents are running, run `patina move --settle` to complete machine moves made after the checkpoint.",
+    );
+}
+
+export async function rollback(cluster: string, options: RollbackFlags): Promise<void> {
+  const action = options.to === undefined ? "rebuild" : "rollback";
+  const { to: from, reason = action } = options;
+  const ran = await runRestore({ cluster, action }, options, async (common) =>
+    restoreCluster({ ...common, from, mode: "rollback", reason }),
+  );
+  printRolledBack(options, ran);
+}
+
+/**
+ * The global index rejects a region that has started over with a lower generation than it had before. This restarts the
+ * region from a fresh checkpoint as a new generation. The plan comes first, so that a dry run takes no checkpoint.
+ */
+export async function readmit(region: string, options: RunFlags): Promise<void> {
+  agentsOf(await loadFleet(options), region); // Throws if the region is unknown.
+  const plan = [
+    `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
+    "set aside any writes made between the checkpoint and the restart",
+  ];
+  if (!(await confirmOrReportDryRun(options, plan))) return;
+  const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
+  printRolledBack(options, await runRestore(readmitting, options, readmitRegion));
+}
+
+/** Prints the result of a rollback. In its JSON, `rows` counts the changed rows rather than all restored rows. */
+function printRolledBack({ output, dryRun }: RunFlags, { result, took, moves }: RestoreOutcome): void {
+  print(output, { ...result, rows: result.changed, moves }, () => {
+    if (dryRun === true) return dryRunText(result, "rollback");
+    return rolledBackText(result, took) + (moves ? movesText(moves) : "");
+  });
+}
+
+interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
+  readonly keepLeased?: boolean;
+  readonly store?: string;
+  readonly atOnce?: boolean;
+}
+
+interface RestoreOutcome {
+  readonly result: RestoredCluster;
+  readonly took: string;
+  /** The result of settling machine moves. It is set only for a region whose agents are running. */
+  readonly moves: MovesFound | undefined;
+}
+
+/**
+ * Runs a restore procedure with progress output and confirmation, and then settles the machine moves that it affected.
+ * `isConfirmed` means that the caller has already shown its own plan.
+ */
+async function runRestore(
+  { cluster, action, isConfirmed = false }: { cluster: string; action: string; isConfirmed?: boolean },
+  options: RunFlags,
+  procedure: (common: Omit<RestoreCluster, "from" | "mode" | "reason">) => Promise<RestoredCluster>,
+): Promise<RestoreOutcome> {
+  const { store, dryRun, output, reason } = options;
+  const began = systemNow().monotonicMs;
+  removeOnInterrupt(removeOwnTempDirs);
+  const found = await loadFleet(options);
+  // With `--store`, use only that store, and none of the fallback stores (`successors`).
+  const fleet =
+    store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
+  const progress = restoreProgress(output, dryRun === true);
+  const isCopyOfOtherFleet = "source" in options;
+  const result = await procedure({
+    fleet,
+    cluster,
+    keepsLeased: options.keepLeased === true,
+    isDryRun: dryRun === true,
+    isAtOnce: options.atOnce,
+    asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
+    confirm: async (plan) => {
+      progress.end();
+      if (!isConfirmed) await confirmUnlessDryRun(options, planLines(plan, fleet, isCopyOfOtherFleet));
+      setInterruptMessage(`${cluster} stays as it is.`);
+    },
+    onStage: (stage, generation) => setInterruptMessage(interruptedText(cluster, stage, generation)),
+    claimant: storeOwnershipEvidence(fleet, cluster),
+    onProgress: (where, at) => progress.show(where, at),
+    say: (message) => {
+      progress.end();
+      note(pc.dim(message));
+    },
+  }).finally(() => progress.end());
+  // A dry run never calls `confirm`, so its plan is printed here. Nothing is confirmed.
+  if (dryRun === true) await confirmUnlessDryRun(options, planLines(result, fleet, isCopyOfOtherFleet));
+  const moves = await reconcileWithFleet(fleet, cluster, result, options);
+  return { result, moves, took: seconds(systemNow().monotonicMs - began) };
+}
+
+/** Repairs or reports what other clusters now disagree about. Returns the machine moves, if it could settle them. */
+async function reconcileWithFleet(
+  fleet: Fleet,
+  cluster: string,
+  result: RestoredCluster,
+  options: RunFlags,
+): Promise<MovesFound | undefined> {
+  if (result.routersBehind.length > 0) {
+    note(
+      `These routers have not caught up yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
+    );
+  }
+  if (cluster === GLOBAL_CLUSTER) return undefined;
+  const isRunningRegion = result.started;
+  // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
+  // move.
+  const moves = isRunningRegion ? await settleMoves({ fleet, mayWrite: true }) : undefined;
+  const isOlderThanMoveNotes = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
+  if (isOlderThanMoveNotes)
+    note(
+      "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
+    );
+  // The global index may still list apps that the restored region no longer has.
+  if (isRunningRegion) await warnOfStaleIndexApps(fleet, cluster, options);
+  return moves;
+}
+
+/** The stage is `opening` while the new generation is being committed, and `open` once that has succeeded. */
+function interruptedText(cluster: string, stage: "opening" | "open", generation: number): string {
+  const then = `The agents of ${cluster} restart from it within a minute, and put later writes aside.`;
+  return stage === "opening"
+    ? `Generation ${generation} may have started. Check with \`patina status\`. If it has: ${then}`
+    : `Generation ${generation} has started, which cannot be reverted. ${then} Run the command again to wait for them.`;
+}

@@ -1,12 +1,20 @@
 /**
  * Lists the top-level commands of `patina`, and adds them to the argument parser for `program.ts`. A command's module
- * is imported only when that command runs, so that `patina members`, for example, does not load an S3 client. If the
- * first argument is not a known command, all commands are loaded, because the help and the suggestions need them.
+ * is imported only when that command runs, so that `patina members`, for example, does not load an S3 client. The
+ * version and the first help load no command. An unknown word loads them all, because the suggestions need them.
  */
 import type { Command } from "commander";
 
 type AddCommand = (program: Command) => void;
 type LoadCommand = () => Promise<AddCommand>;
+
+interface Entry {
+  /** What follows the name in `patina --help`. A test compares it with the command's definition. */
+  readonly usage?: string;
+  /** A hidden command has none here. */
+  readonly description?: string;
+  readonly load: LoadCommand;
+}
 
 const sql: LoadCommand = async () => (await import("./commands/sql/sql.js")).addSql;
 const handoff: LoadCommand = async () => (await import("./commands/handoff.js")).addHandoff;
@@ -14,79 +22,223 @@ const region: LoadCommand = async () => (await import("./commands/region/region.
 const apps: LoadCommand = async () => (await import("./commands/apps/apps.js")).addApps;
 const config: LoadCommand = async () => (await import("./commands/config.js")).addConfig;
 
+/** The program answers these itself, whatever follows them. */
+const PROGRAM_FLAGS = ["--version", "-V", "--help", "-h"];
 const LAST_GROUP = "Get help:";
 
 /** The commands, grouped under their help headings in the order in which a newcomer needs them. */
-const GROUPS: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = {
+const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   "Try Patina:": {
-    tour: async () => (await import("./commands/tour.js")).addTour,
-    dev: async () => (await import("./commands/dev.js")).addDev,
+    tour: {
+      usage: "[options]",
+      description: "run a demonstration that starts a fleet, resolves an app, destroys a region and restores it",
+      load: async () => (await import("./commands/tour.js")).addTour,
+    },
+    dev: {
+      usage: "[options]",
+      description: "run a fleet of three regions and a global tier on this host",
+      load: async () => (await import("./commands/dev.js")).addDev,
+    },
   },
   "See what runs where:": {
-    status: async () => (await import("./commands/status/status.js")).addStatus,
-    apps,
-    explain: apps,
-    history: apps,
-    timeline: async () => (await import("./commands/timeline.js")).addTimeline,
-    events: async () => (await import("./commands/events.js")).addEvents,
-    ui: async () => (await import("./commands/ui.js")).addUi,
-    context: async () => (await import("./commands/context.js")).addContext,
+    status: {
+      usage: "[options]",
+      description: "show the state of the whole fleet, and what needs attention",
+      load: async () => (await import("./commands/status/status.js")).addStatus,
+    },
+    apps: {
+      description: "list and resolve apps, and find out why an app gets no traffic",
+      load: apps,
+    },
+    explain: { load: apps },
+    history: { load: apps },
+    timeline: {
+      usage: "[options]",
+      description: "show recent operations, outages and app changes in one list",
+      load: async () => (await import("./commands/timeline.js")).addTimeline,
+    },
+    events: {
+      usage: "[options]",
+      description: "show the audit log of who did what, when and why, newest first",
+      load: async () => (await import("./commands/events.js")).addEvents,
+    },
+    ui: {
+      usage: "[options]",
+      description: "serve the dashboard on this host, using your credentials",
+      load: async () => (await import("./commands/ui.js")).addUi,
+    },
+    context: {
+      usage: "[options] [name] [url]",
+      description: "list, add or select the fleets that your commands work on",
+      load: async () => (await import("./commands/context.js")).addContext,
+    },
   },
   "Read and write rows:": {
-    query: sql,
-    exec: sql,
-    register: async () => (await import("./commands/register.js")).addRegister,
-    import: async () => (await import("./commands/import/import.js")).addImport,
-    consul: async () => (await import("./commands/consul.js")).addConsul,
-    schema: async () => (await import("./commands/schema/schema.js")).addSchema,
-    move: async () => (await import("./commands/move.js")).addMove,
-    handoff,
-    claim: handoff,
+    query: {
+      usage: "[options] [sql]",
+      description: "run a SELECT in one region, in an app's regions, or in all regions",
+      load: sql,
+    },
+    exec: {
+      usage: "[options] [sql]",
+      description: "run an INSERT, UPDATE or DELETE in a region",
+      load: sql,
+    },
+    register: {
+      usage: "[options]",
+      description: "register and health-check this worker's containers and services, or register Kubernetes pods",
+      load: async () => (await import("./commands/register.js")).addRegister,
+    },
+    import: {
+      usage: "[options] [table] [file]",
+      description: "import a CSV, NDJSON or JSON file into a table",
+      load: async () => (await import("./commands/import/import.js")).addImport,
+    },
+    consul: {
+      description: "check a migration from Consul",
+      load: async () => (await import("./commands/consul.js")).addConsul,
+    },
+    schema: {
+      description: "show and change the tables of a cluster",
+      load: async () => (await import("./commands/schema/schema.js")).addSchema,
+    },
+    move: {
+      usage: "[options] [machine]",
+      description: "move a machine's row to another worker, in the same region or another one",
+      load: async () => (await import("./commands/move.js")).addMove,
+    },
+    handoff: {
+      usage: "[options] [table] [key...]",
+      description: "transfer a row to another worker, or claim it from a worker that is gone",
+      load: handoff,
+    },
+    claim: { load: handoff },
   },
   "Install on your hosts:": {
-    fleet: async () => (await import("./commands/fleet/fleet.js")).addFleet,
-    join: async () => (await import("./commands/join.js")).addJoin,
-    config,
-    check: config,
-    agent: async () => (await import("./commands/agent.js")).addAgent,
+    fleet: {
+      description: "set up a fleet, and manage its CAs and join bundles",
+      load: async () => (await import("./commands/fleet/fleet.js")).addFleet,
+    },
+    join: {
+      usage: "[options] <source...>",
+      description: "join this host to a fleet with a join bundle or a join token, and start its agent",
+      load: async () => (await import("./commands/join.js")).addJoin,
+    },
+    config: {
+      description: "check an agent's configuration",
+      load: config,
+    },
+    check: { load: config },
+    agent: {
+      usage: "[options]",
+      description: "run a worker's or a router's agent in the foreground",
+      load: async () => (await import("./commands/agent.js")).addAgent,
+    },
   },
   "Operate and restore regions:": {
-    workers: async () => (await import("./commands/workers/workers.js")).addWorkers,
-    members: async () => (await import("./commands/members.js")).addMembers,
-    checkpoint: async () => (await import("./commands/checkpoint/checkpoint.js")).addCheckpoint,
-    region,
-    global: region,
+    workers: {
+      description: "list, drain, resume and remove workers",
+      load: async () => (await import("./commands/workers/workers.js")).addWorkers,
+    },
+    members: {
+      usage: "[options]",
+      description: "list the members of a cluster and their states",
+      load: async () => (await import("./commands/members.js")).addMembers,
+    },
+    checkpoint: {
+      description: "create, verify and prune checkpoints (backups)",
+      load: async () => (await import("./commands/checkpoint/checkpoint.js")).addCheckpoint,
+    },
+    region: {
+      description: "undo a bad write; add, drain, restore, roll back, split or retire a region",
+      load: region,
+    },
+    global: { load: region },
   },
   "Control access:": {
-    token: async () => (await import("./commands/token.js")).addToken,
-    callers: async () => (await import("./commands/token.js")).addCallers,
-    revoke: async () => (await import("./commands/revoke.js")).addRevoke,
-    tls: async () => (await import("./commands/tls.js")).addTls,
+    token: {
+      description: "create, list and extend tokens for the HTTP API",
+      load: async () => (await import("./commands/token.js")).addToken,
+    },
+    callers: {
+      usage: "[options]",
+      description: "list the clients that would be rejected if api.access were set to enforce",
+      load: async () => (await import("./commands/token.js")).addCallers,
+    },
+    revoke: {
+      description: "permanently revoke a token or a client certificate",
+      load: async () => (await import("./commands/revoke.js")).addRevoke,
+    },
+    tls: {
+      description: "create and inspect certificates and keys by hand",
+      load: async () => (await import("./commands/tls.js")).addTls,
+    },
   },
   "Find and repair faults:": {
-    verify: async () => (await import("./commands/verify.js")).addVerify,
-    quarantine: async () => (await import("./commands/quarantine.js")).addQuarantine,
-    salvage: async () => (await import("./commands/salvage.js")).addSalvage,
-    switch: async () => (await import("./commands/switch.js")).addSwitch,
+    verify: {
+      usage: "[options]",
+      description:
+        "check that replicas agree, that the routers reach the regions and index their apps, and that no machine move is unfinished",
+      load: async () => (await import("./commands/verify.js")).addVerify,
+    },
+    quarantine: {
+      description: "list, retry or discard replicated changes that agents could not apply",
+      load: async () => (await import("./commands/quarantine.js")).addQuarantine,
+    },
+    salvage: {
+      description: "recover rows that agents saved before a rollback or restore removed them",
+      load: async () => (await import("./commands/salvage.js")).addSalvage,
+    },
+    switch: {
+      usage: "[options] [state] [kind] [name]",
+      description: "switch a router feature or data source off or on; without arguments, show what is off",
+      load: async () => (await import("./commands/switch.js")).addSwitch,
+    },
   },
   [LAST_GROUP]: {
-    support: async () => (await import("./commands/support.js")).addSupport,
-    completion: async () => (await import("./commands/completion.js")).addCompletion,
+    support: {
+      usage: "[options]",
+      description: "collect the state of all agents in a file for a bug report, without rows or secrets",
+      load: async () => (await import("./commands/support.js")).addSupport,
+    },
+    completion: {
+      usage: "<shell>",
+      description: "print a tab-completion script for your shell",
+      load: async () => (await import("./commands/completion.js")).addCompletion,
+    },
   },
 };
 
-/** Adds the command named `word` to the program, or all commands if there is no such command. */
+const COMMANDS = Object.entries(GROUPS).flatMap(([group, entries]) =>
+  Object.entries(entries).map(([name, entry]) => ({ group, name, ...entry })),
+);
+
+/** Returns the word that decides which commands a command line needs. */
+export function decidingWord([first = "--help", second = "--help"]: readonly string[]): string {
+  return first === "help" ? second : first;
+}
+
+/** Adds the commands that `word` needs to the program. */
 export async function addCommands(program: Command, word: string | undefined): Promise<void> {
-  const allCommands = Object.entries(GROUPS).flatMap(([group, loads]) =>
-    Object.entries(loads).map(([name, load]) => ({ group, name, load })),
-  );
+  if (PROGRAM_FLAGS.includes(word ?? "")) addPlaceholders(program);
+  else await loadCommands(program, word);
+  for (const { name, description } of COMMANDS)
+    if (description !== undefined) program.commands.find((it) => it.name() === name)?.description(description);
+  program.commandsGroup(LAST_GROUP).helpCommand("help [command]", "show a command's flags and examples");
+}
+
+/** Adds just enough of each command for its line in the help. */
+function addPlaceholders(program: Command): void {
+  program.configureHelp({ subcommandTerm: (command) => `${command.name()} ${command.usage()}`.trim() });
+  for (const { group, name, usage = "", description } of COMMANDS)
+    if (description !== undefined) program.commandsGroup(group).command(name).helpOption(false).usage(usage);
+}
+
+async function loadCommands(program: Command, word: string | undefined): Promise<void> {
   // `completion` needs all commands, because its scripts list them.
-  const matchingCommands = allCommands.filter(({ name }) => name === word && name !== "completion");
+  const matching = COMMANDS.filter(({ name }) => name === word && name !== "completion");
   // Several commands can share a module. The map is keyed by loader, so each module is added only once.
-  const groupOf = new Map(
-    (matchingCommands.length > 0 ? matchingCommands : allCommands).map(({ load, group }) => [load, group]),
-  );
+  const groupOf = new Map((matching.length > 0 ? matching : COMMANDS).map(({ load, group }) => [load, group]));
   const loaded = await Promise.all([...groupOf].map(async ([load, group]) => ({ group, add: await load() })));
   for (const { group, add } of loaded) add(program.commandsGroup(group));
-  program.commandsGroup(LAST_GROUP).helpCommand("help [command]", "show a command's flags and examples");
 }

@@ -6,6 +6,7 @@ import { asAppError, ERRORS, EXIT } from "@patina/base";
 import { raiseConnectAttemptTimeout } from "@patina/system";
 import { CommanderError } from "commander";
 import { pc } from "./colours.js";
+import { decidingWord } from "./commands.js";
 import { expandShorthands } from "./help/guesses.js";
 import { note } from "./output.js";
 import { programFor } from "./program.js";
@@ -14,7 +15,7 @@ import { withCommentsAsSql } from "./sql-comments.js";
 raiseConnectAttemptTimeout();
 // Keep SQL that begins with a `--` comment from being parsed as an option, and turn a bare `apps` into `apps list`.
 const argv = expandShorthands(withCommentsAsSql(process.argv));
-const program = await programFor(argv[2]);
+const program = await programFor(decidingWord(argv.slice(2)));
 
 // A reader that closes the pipe early, such as `head`, must not abort a running restore.
 process.stdout.on("error", (thrown: NodeJS.ErrnoException) => {

@@ -20,7 +20,7 @@ const STATUS_HELP = `
 Exit status: 0 success · 1 failure · 2 usage error · 3 not found · 4 unreachable · 5 no fleet specified · 6 conflict ·
 7 a check found a problem · 20–41 object store or key error · 70 internal error (see ops/guide/reference/errors.md)`;
 
-/** `word` is the first command-line argument. If it names a command, only that command is loaded. */
+/** Loads only the commands that the `decidingWord` of a command line needs, or all of them if `word` is undefined. */
 export async function programFor(
   word: string | undefined,
   printError: (text: string) => void = note,

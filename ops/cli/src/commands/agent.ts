@@ -22,7 +22,6 @@ const STDERR_TAIL_CHARS_MAX = 8192;
 export function addAgent(program: Command): void {
   program
     .command("agent")
-    .description("run a worker's or a router's agent in the foreground")
     .requiredOption("--config <file>", "the agent's configuration file; see infra/config/ for commented examples")
     .action(async ({ config }: { config: string }) => runAgent(config));
 }

@@ -9,7 +9,6 @@ import { wordsOf } from "../completion/words.js";
 export function addCompletion(program: Command): void {
   program
     .command("completion")
-    .description("print a tab-completion script for your shell")
     .addArgument(new Argument("<shell>", "your shell").choices(Object.keys(SCRIPTS)))
     .action((shell: keyof typeof SCRIPTS) => void process.stdout.write(SCRIPTS[shell](wordsOf(program))));
 }

@@ -13,7 +13,7 @@ import { type OutputFormat, print } from "../output.js";
 export const EXIT_CONFIG = 78;
 
 export function addConfig(program: Command): void {
-  defineCheck(program.command("config").description("check an agent's configuration").command("check"));
+  defineCheck(program.command("config").command("check"));
   defineCheck(program.command("check", { hidden: true }));
 }
 

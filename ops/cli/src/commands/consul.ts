@@ -23,7 +23,7 @@ interface CompareFlags extends CommonOptions {
 const WITHIN_SECONDS = 5;
 
 export function addConsul(program: Command): void {
-  const consul = program.command("consul").description("check a migration from Consul");
+  const consul = program.command("consul");
   withCommon(
     consul
       .command("compare [services...]")

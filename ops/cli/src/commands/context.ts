@@ -12,7 +12,6 @@ import { note, type OutputFormat, print, renderTable } from "../output.js";
 export function addContext(program: Command): void {
   const context = program
     .command("context")
-    .description("list, add or select the fleets that your commands work on")
     .argument("[name]", "the name of the fleet to select")
     .argument("[url]", "the API URL of any agent, to add its fleet under that name")
     .option("--remove", "remove the fleet from the list")

@@ -38,7 +38,6 @@ const SETTLE_WITHIN_MS = 60_000;
 export function addDev(program: Command): void {
   program
     .command("dev")
-    .description("run a fleet of three regions and a global tier on this host")
     .option("--dir <dir>", "the directory for the fleet's data", DEFAULT_DIR)
     .option("--base-port <port>", "the first port to use", String(DEFAULT_SHAPE.basePort))
     .option("--machines <count>", "the number of sample machines to load, or 0 for none", String(SAMPLE.machines))

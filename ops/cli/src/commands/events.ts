@@ -26,7 +26,7 @@ interface Flags extends CommonOptions {
 const SHOWN = 50;
 
 export function addEvents(program: Command): void {
-  withCommon(program.command("events").description("show the audit log of who did what, when and why, newest first"))
+  withCommon(program.command("events"))
     .option("--region <region>", "show only this region's events (default: all regions and the global tier)")
     .addOption(globalOption())
     .option("--since <time>", `show events since ${TIME_HELP}`, parseTimeForApi)

@@ -26,7 +26,6 @@ type HandoffResult = Answer<typeof API.handOff>;
 
 export function addHandoff(program: Command): void {
   const handoff: Command = withAuditLogging(withCommon(program.command("handoff")))
-    .description("transfer a row to another worker, or claim it from a worker that is gone")
     .argument("[table]", "the row's table")
     .argument("[key...]", KEY_HELP)
     .option("--region <region>", "the row's region")

@@ -67,7 +67,6 @@ const READINESS_WITHIN_MS = 3000;
 export function addJoin(program: Command): void {
   program
     .command("join")
-    .description("join this host to a fleet with a join bundle or a join token, and start its agent")
     .argument(
       "<source...>",
       "a join bundle from `patina fleet add`, - for standard input, or the https:// URLs of signers",

@@ -15,7 +15,7 @@ import { note, print, renderTable } from "../output.js";
 type MembersDocument = Answer<typeof API.listMembers>;
 
 export function addMembers(program: Command): void {
-  const command = withCommon(program.command("members").description("list the members of a cluster and their states"))
+  const command = withCommon(program.command("members"))
     .option("--region <region>", "list only this region's members (default: all regions)")
     .option("--global", "list the routers of the global tier")
     .action(members);

@@ -28,7 +28,6 @@ const TABLE = "machines";
 export function addMove(program: Command): void {
   const command = program
     .command("move")
-    .description("move a machine's row to another worker, in the same region or another one")
     .argument("[machine]", "the machine's id")
     .option("--to <worker>", "the destination worker")
     .option("--region <region>", "the destination worker's region, if several regions have a worker with that name")

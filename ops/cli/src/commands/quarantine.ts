@@ -38,9 +38,7 @@ const LISTED_MAX = 100;
 const RETRY_TIMEOUT_MS = 120_000;
 
 export function addQuarantine(program: Command): void {
-  const quarantine = program
-    .command("quarantine")
-    .description("list, retry or discard replicated changes that agents could not apply");
+  const quarantine = program.command("quarantine");
   const scoped = (command: Command): Command =>
     withCommon(command)
       .option("--region <region>", "select only this region's agents (default: all agents)")

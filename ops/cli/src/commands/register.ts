@@ -36,7 +36,6 @@ export function addRegister(program: Command): void {
     "onlyPassing",
   ];
   withFlags(program.command("register"))
-    .description("register and health-check this worker's containers and services, or register Kubernetes pods")
     .addOption(
       new Option(
         "--kubernetes <cluster>",

@@ -33,7 +33,7 @@ type Flags = ClusterOptions & DestructiveFlags;
 type TokenFlags = Flags & { join?: boolean; keepIssued?: boolean };
 
 export function addRevoke(program: Command): void {
-  const revoke = program.command("revoke").description("permanently revoke a token or a client certificate");
+  const revoke = program.command("revoke");
   const revoking = (command: Command): Command => withDestructiveOptions(withCluster(command));
   revoking(revoke.command("token").description("revoke an API token or a join token"))
     .argument("<id>", "the token's id, or the token itself")

@@ -42,9 +42,7 @@ If you give no files, the command fetches them from the agents of --region. If a
 A writer is a worker name, a node id, or a prefix of a node id.`;
 
 export function addSalvage(program: Command): void {
-  const salvage = program
-    .command("salvage")
-    .description("recover rows that agents saved before a rollback or restore removed them");
+  const salvage = program.command("salvage");
   withRowFilters(salvage.command("list").description("count the saved rows by table and writer"))
     .option(...REGION)
     .addOption(globalOption())

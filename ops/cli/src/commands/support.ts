@@ -22,11 +22,7 @@ const WORKER_PATHS = ["/v1/border", "/v1/workers"];
 const ROUTER_PATHS = ["/v1/regions", "/v1/switches", "/v1/index"];
 
 export function addSupport(program: Command): void {
-  withCommon(
-    program
-      .command("support")
-      .description("collect the state of all agents in a file for a bug report, without rows or secrets"),
-  )
+  withCommon(program.command("support"))
     .option("--region <region>", "include only this region and the global tier")
     .option("--out <file>", "the file to write, which must not exist yet", "patina-support.json.gz")
     .action(support);

@@ -19,7 +19,6 @@ type Kind = keyof typeof KINDS;
 
 export function addSwitch(program: Command): void {
   const command: Command = withAuditLogging(withCommon(program.command("switch")))
-    .description("switch a router feature or data source off or on; without arguments, show what is off")
     .addArgument(new Argument("[state]", "the new state, or `list` to show what is off").choices(["off", "on", "list"]))
     .addArgument(new Argument("[kind]", "what to switch").choices(Object.keys(KINDS)))
     .argument("[name]", "the name of the table, region, origin or feature (hedge, kept, probe, query, watch, dns)")

@@ -28,7 +28,7 @@ interface Flags extends CommonOptions {
 const KINDS = { operation: "operations", region: "regions' outages", worker: "workers' outages", app: "apps' changes" };
 
 export function addTimeline(program: Command): void {
-  withCommon(program.command("timeline").description("show recent operations, outages and app changes in one list"))
+  withCommon(program.command("timeline"))
     .option("--since <time>", `show entries since ${TIME_HELP}`, parseTimeForApi, "1h")
     .option("--region <region>", "query only this region, bypassing the routers")
     .option(

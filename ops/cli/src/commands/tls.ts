@@ -43,7 +43,7 @@ import { note, type OutputFormat, print, renderTable } from "../output.js";
 const CLIENT_DAYS = 90;
 
 export function addTls(program: Command): void {
-  const tls = program.command("tls").description("create and inspect certificates and keys by hand");
+  const tls = program.command("tls");
   const ca: Command = tls
     .command("ca")
     .description("create a cluster's certificate authority and keyring")

@@ -30,7 +30,7 @@ interface CreateOptions extends ClusterOptions {
 }
 
 export function addToken(program: Command): void {
-  const token = program.command("token").description("create, list and extend tokens for the HTTP API");
+  const token = program.command("token");
   withAuditLogging(withCluster(token.command("create").description("create a token, and print it once")))
     .addOption(
       new Option("--right <right>", "the permission that the token grants").choices(LEVELS).makeOptionMandatory(),
@@ -61,9 +61,7 @@ export function addToken(program: Command): void {
 }
 
 export function addCallers(program: Command): void {
-  withCluster(
-    program.command("callers").description("list the clients that would be rejected if api.access were set to enforce"),
-  ).action(callers);
+  withCluster(program.command("callers")).action(callers);
 }
 
 async function agentOf(fleet: Fleet, options: ClusterOptions): Promise<PatinaClient> {

@@ -32,7 +32,6 @@ const REGION = "iad";
 export function addTour(program: Command): void {
   program
     .command("tour")
-    .description("run a demonstration that starts a fleet, resolves an app, destroys a region and restores it")
     .option("--base-port <port>", "the first port to use", "7300")
     .action(async ({ basePort }: { basePort: string }) => {
       const dir = mkdtempSync(join(tmpdir(), "patina-tour-"));

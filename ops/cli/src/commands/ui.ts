@@ -24,7 +24,7 @@ const DASHBOARD_PATHS = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
 const FORWARDED_HEADERS = ["content-type", "content-security-policy", "x-content-type-options"];
 
 export function addUi(program: Command): void {
-  withCommon(program.command("ui").description("serve the dashboard on this host, using your credentials"))
+  withCommon(program.command("ui"))
     .option("--port <port>", "the port to listen on, or 0 for any free port", "0")
     .action(ui);
 }

@@ -47,13 +47,7 @@ import { WorkerHostIndex } from "../steps/worker-host-index.js";
 const SETTLE_S = 8;
 
 export function addVerify(program: Command): void {
-  withCommon(
-    program
-      .command("verify")
-      .description(
-        "check that replicas agree, that the routers reach the regions and index their apps, and that no machine move is unfinished",
-      ),
-  )
+  withCommon(program.command("verify"))
     .option("--region <region>", "check only this region's replicas")
     .addOption(globalOption())
     .option("--all", "check every region and the global tier (the default)")

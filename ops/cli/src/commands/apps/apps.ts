@@ -15,7 +15,7 @@ import { addHistory } from "./history.js";
 import { resolveApp, watchApp } from "./resolve.js";
 
 export function addApps(program: Command): void {
-  const apps = program.command("apps").description("list and resolve apps, and find out why an app gets no traffic");
+  const apps = program.command("apps");
   addAppList(apps);
   withCommon(apps.command("resolve").description("look up where an app is running").argument("<app>"))
     .option("--near <place>", "sort by distance from a region, or from latitude,longitude")

@@ -37,7 +37,7 @@ import { addCheckpointAdopt, addCheckpointDoctor, addCheckpointPolicy, addCheckp
 import { addCheckpointDrill, drill, verify } from "./verify.js";
 
 export function addCheckpoint(program: Command): void {
-  const checkpoint = program.command("checkpoint").description("create, verify and prune checkpoints (backups)");
+  const checkpoint = program.command("checkpoint");
   withClusterOptions(checkpoint.command("create").description("take a checkpoint now")).action(create);
   withClusterOptions(checkpoint.command("list").description("list checkpoints"))
     .argument("[url]", "read this store directly, without a fleet; lists all its clusters unless you select one")

@@ -30,7 +30,7 @@ import { withKeyOptions } from "./store-key.js";
 const TOKEN_MS = 90 * 86_400_000;
 
 export function addFleet(program: Command): void {
-  const fleet = program.command("fleet").description("set up a fleet, and manage its CAs and join bundles");
+  const fleet = program.command("fleet");
   defineInit(fleet);
   defineAdd(fleet);
   defineToken(fleet);

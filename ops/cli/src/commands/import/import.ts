@@ -71,7 +71,6 @@ Exit status:
 
 export function addImport(program: Command): void {
   withDestructiveOptions(withCommon(program.command("import")), { onlyWith: "prune" })
-    .description("import a CSV, NDJSON or JSON file into a table")
     .argument("[table]", "the table to import into")
     .argument("[file]", "the file to import, or - for standard input", "-")
     .option("--region <region>", "import into this region")

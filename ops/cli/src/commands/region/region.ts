@@ -25,9 +25,7 @@ const AT_ONCE = [
 ] as const;
 
 export function addRegion(program: Command): void {
-  const region = program
-    .command("region")
-    .description("undo a bad write; add, drain, restore, roll back, split or retire a region");
+  const region = program.command("region");
   addRegionAdd(region);
   addRegionDrain(region);
   withRestoreOptions(withRegion(region.command("restore"), { orGlobal: true }))

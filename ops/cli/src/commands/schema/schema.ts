@@ -26,7 +26,7 @@ import {
 import { addSchemaTypes, printTypes } from "./typescript.js";
 
 export function addSchema(program: Command): void {
-  const schema = program.command("schema").description("show and change the tables of a cluster");
+  const schema = program.command("schema");
   addSchemaTypes(schema);
   withCluster(schema.command("show").description("show the schema, and the version each agent has"))
     .option("--types", "print a region's tables as a TypeScript type instead")

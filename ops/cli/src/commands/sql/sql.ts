@@ -32,23 +32,14 @@ interface ExecFlags extends CommonOptions {
 const SQL_HELP = "one SQL statement; omit it or pass - to read standard input";
 
 export function addSql(program: Command): void {
-  withCommon(
-    program
-      .command("query")
-      .description("run a SELECT in one region, in an app's regions, or in all regions")
-      .argument("[sql]", SQL_HELP),
-  )
+  withCommon(program.command("query").argument("[sql]", SQL_HELP))
     .option("--region <region>", "query this region")
     .option("--app <app>", "query the regions that have this app")
     .option("--all", "query every region (the default)")
     .option("--global", "query the global tier")
     .option("-p, --param <value>", "the value for a ? placeholder (repeatable)", collect)
     .action(query);
-  withAuditLogging(
-    withCommon(
-      program.command("exec").description("run an INSERT, UPDATE or DELETE in a region").argument("[sql]", SQL_HELP),
-    ),
-  )
+  withAuditLogging(withCommon(program.command("exec").argument("[sql]", SQL_HELP)))
     .requiredOption("--region <region>", "the region to write to")
     .option(
       "--worker <name>",

@@ -39,9 +39,7 @@ const INDENT = " ".repeat("warning  ".length);
 
 export function addStatus(program: Command): void {
   const failOn = new Option("--fail-on <severity>", "exit with status 7 if a finding has at least this severity");
-  withCommon(program.command("status").description("show the state of the whole fleet, and what needs attention"))
-    .addOption(failOn.choices(SEVERITIES).default("problem"))
-    .action(status);
+  withCommon(program.command("status")).addOption(failOn.choices(SEVERITIES).default("problem")).action(status);
 }
 
 async function status(options: StatusFlags): Promise<void> {

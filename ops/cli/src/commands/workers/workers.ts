@@ -20,7 +20,7 @@ const AWAY_MS_MIN = 60_000;
 const AWAY_MS_MAX = 365 * 86_400_000;
 
 export function addWorkers(program: Command): void {
-  const workers = program.command("workers").description("list, drain, resume and remove workers");
+  const workers = program.command("workers");
   const add = (name: string, help: string): Command =>
     withCommon(workers.command(name).description(help)).option(
       "--region <region>",

@@ -22,6 +22,7 @@ import {
   testsAreNotDisabledIndirectly,
 } from "./tidy/shape.js";
 import { livenessHasOneRule } from "./tidy/liveness.js";
+import { localesAreLoadedOnUse } from "./tidy/locales.js";
 import { testsBringTheirData, testsNeedTheirPrograms } from "./tidy/programs.js";
 import { missingReferences } from "./tidy/references.js";
 import { replicaHasOneState } from "./tidy/replica.js";
@@ -170,6 +171,16 @@ const HOUSE_RULES: readonly Held[] = [
       ["ops/bench/src/main.ts", `import { writeFileSync } from "node:fs";`],
       ["packages/system/src/durable-write.ts", `import { renameSync } from "node:fs";`],
     ],
+  },
+  {
+    sentence: "no file uses a locale on import",
+    rule: localesAreLoadedOnUse,
+    bad: [
+      [STORE, `const a = new Intl.NumberFormat("en-US");`],
+      [STORE, `class A { static b = Intl.Collator(); }`],
+      [STORE, `const a = LIMIT.toLocaleString("en-US");`],
+    ],
+    good: [[STORE, `let a: Intl.Collator;\nconst b = () => (a ??= new Intl.Collator());`]],
   },
   {
     sentence: "time is read in one file",

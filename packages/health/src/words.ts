@@ -3,10 +3,12 @@
  * both show a value in the same way.
  */
 
-const NUMBERS = new Intl.NumberFormat("en-US");
+/** This is created on first use, because the first formatter of a process takes about 30 ms. */
+let numbers: Intl.NumberFormat | undefined;
 
 export function number(value: number): string {
-  return NUMBERS.format(value);
+  numbers ??= new Intl.NumberFormat("en-US");
+  return numbers.format(value);
 }
 
 export function count(value: number, noun: string): string {

@@ -11,7 +11,6 @@ import { workerPath } from "./navigation.js";
 import { Badge, Table, Tiles } from "./parts.js";
 import { WORKER_STATES } from "./tones.js";
 
-const BY_NAME = new Intl.Collator("en", { numeric: true });
 const WORST_FIRST = Object.keys(WORKER_STATES);
 
 /**
@@ -26,9 +25,10 @@ export function Workers(props: {
   const [text, setText] = useState("");
   // A region may have 5,000 workers, so redraw the tiles only when one of them changes.
   const drawn = useMemo(() => {
+    const byName = new Intl.Collator("en", { numeric: true });
     const workers = tiles
       .filter(([name]) => name.toLowerCase().includes(text.toLowerCase()))
-      .sort(([a], [b]) => BY_NAME.compare(a, b))
+      .sort(([a], [b]) => byName.compare(a, b))
       .map(([name, state]) => {
         const { tone, word } = WORKER_STATES[state];
         return {

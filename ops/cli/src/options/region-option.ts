@@ -93,11 +93,6 @@ export function refuseTwoRegions(command: Command): void {
   });
 }
 
-/** Returns the option that selects a cluster, for a command in a message. */
-export function clusterFlag(cluster: string): string {
-  return cluster === GLOBAL ? "--global" : `--region ${cluster}`;
-}
-
 export function missingRegionError(orGlobal: boolean): AppError {
   return new AppError("bad-request", "the region is missing", {
     hint: `Add --region REGION${orGlobal ? ", or --global" : ""}.`,

@@ -4,12 +4,12 @@
  */
 import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
+import { clusterFlag } from "@patina/health";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { FleetDir, joinBundleFor, prepareSigner, withHost, type FleetHost, type FleetPlan } from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { pc } from "../../colours.js";
-import { clusterFlag } from "../../options/region-option.js";
 import { note } from "../../output.js";
 import {
   deliveriesFor,

@@ -5,6 +5,7 @@
  */
 import { AppError, must } from "@patina/base";
 import { type KeyRing, openObjectStore, type S3Credentials } from "@patina/checkpoint";
+import { clusterFlag } from "@patina/health";
 import { placeOfStore } from "@patina/operator";
 import {
   assertSeparateStore,
@@ -15,7 +16,7 @@ import {
 } from "@patina/provisioning";
 import type { Command } from "commander";
 import { withDir } from "../../options/dir-option.js";
-import { clusterFlag, globalOption, missingRegionError } from "../../options/region-option.js";
+import { globalOption, missingRegionError } from "../../options/region-option.js";
 import { note } from "../../output.js";
 import { remindToBackUpSettings } from "./settings.js";
 import {

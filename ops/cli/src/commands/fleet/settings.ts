@@ -3,9 +3,8 @@
  * one. A rebuilt fleet cannot take them from the checkpoint store, because whoever can write there would then configure
  * every host. The commands name each secret by a variable or a file, so they can be kept in version control.
  */
-import { shellWord } from "@patina/health";
+import { clusterFlag, shellWord } from "@patina/health";
 import { FleetDir, type FleetPlan, hasS3Identity } from "@patina/provisioning";
-import { clusterFlag } from "../../options/region-option.js";
 import { note, type OutputFormat, print } from "../../output.js";
 
 /** A command or some of its flags, with the secrets that the operator has to supply for it. */

@@ -2,7 +2,7 @@
  * Words the plan and the result of `patina region restore` and `patina region rollback`. The plan has one line per
  * consequence, such as "restart its 3 running agents".
  */
-import { clusterFlag } from "@patina/health";
+import { abbreviatedList, clusterFlag } from "@patina/health";
 import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
 import { type RestoredCluster, type RestorePlan, switchingLines } from "@patina/restore";
 import { counted, renderTable } from "../../output.js";
@@ -87,20 +87,17 @@ function leaseLines({ leased }: RestorePlan): string[] {
   if (leased === undefined) return [];
   const counts = Object.entries(leased.rows);
   const total = counts.reduce((sum, [, rows]) => sum + rows, 0);
-  const changed = `${counted(total, "changed row")} (${listed(counts.map(([lease, rows]) => `${rows} of ${lease}`))})`;
+  const named = counts.slice(0, NAMED_MAX).map(([lease, rows]) => `${rows} of ${lease}`);
+  const changed = `${counted(total, "changed row")} (${abbreviatedList(named, counts.length)})`;
   const lines: string[] = [];
   if (leased.isKept) lines.push(`keep leased rows as they are now${total > 0 ? `, which exempts ${changed}` : ""}`);
   else if (total > 0)
     lines.push(
       `warning: leases cover ${changed}. Dead machines may return, and running machines may disappear. Add --keep-leased unless these rows are the bad data`,
     );
-  if (leased.unread.length > 0) lines.push(`warning: the leased rows of ${listed(leased.unread)} could not be counted`);
+  const unread = abbreviatedList(leased.unread.slice(0, NAMED_MAX), leased.unread.length);
+  if (leased.unread.length > 0) lines.push(`warning: the leased rows of ${unread} could not be counted`);
   return lines;
-}
-
-function listed(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
-  return names.slice(0, NAMED_MAX).join(", ") + more;
 }
 
 const NO_ROWS = "none";

@@ -71,11 +71,31 @@ export async function findRegionAgent(fleet: Fleet, region: string): Promise<Pat
 }
 
 /** How well a worker can answer for its region. Higher is better. */
-export const FITNESS = { cutOffOrUnknown: 0, impaired: 1, fit: 2 } as const;
+const FITNESS = { cutOffOrUnknown: 0, impaired: 1, fit: 2 } as const;
 
-/** Readiness does not tell, because a worker stays ready with a full disk or a closed gossip port. Never throws. */
-export async function fitnessOf(worker: PatinaClient): Promise<number> {
-  const state = await worker.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
+/**
+ * Sorts workers by how well they can answer for their region, and keeps the order of equals. It asks `atOnce` workers at
+ * a time until one is fully fit, and leaves out those that it has not asked. A connected worker reaches most of its
+ * region. Never throws.
+ */
+export async function rankByFitness(
+  workers: readonly FleetAgent[],
+  { atOnce = workers.length } = {},
+): Promise<{ agent: FleetAgent; isConnected: boolean }[]> {
+  const rate = async (agent: FleetAgent) => ({ agent, fitness: await fitnessOf(agent) });
+  const rated: { agent: FleetAgent; fitness: number }[] = [];
+  for (let first = 0; first < workers.length; first += atOnce) {
+    rated.push(...(await Promise.all(workers.slice(first, first + atOnce).map(rate))));
+    if (rated.some(({ fitness }) => fitness === FITNESS.fit)) break;
+  }
+  return rated
+    .sort((a, b) => b.fitness - a.fitness)
+    .map(({ agent, fitness }) => ({ agent, isConnected: fitness !== FITNESS.cutOffOrUnknown }));
+}
+
+/** Readiness does not tell, because a worker stays ready with a full disk or a closed gossip port. */
+async function fitnessOf({ api }: FleetAgent): Promise<number> {
+  const state = await new PatinaClient(api).call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
   if (state?.cut_off !== false) return FITNESS.cutOffOrUnknown;
   return state.impaired === true ? FITNESS.impaired : FITNESS.fit;
 }

@@ -22,11 +22,10 @@ export {
   findAgent,
   findRegionAgent,
   findRouter,
-  FITNESS,
-  fitnessOf,
   hasAppliedDrain,
   isDenied,
   isUnreachable,
+  rankByFitness,
   rememberEntryAgent,
 } from "./find-agent.js";
 export {

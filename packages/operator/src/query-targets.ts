@@ -8,7 +8,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findAgent, fitnessOf, isDenied } from "./find-agent.js";
+import { findAgent, isDenied, rankByFitness } from "./find-agent.js";
 import { entryAgentOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, outOfReach } from "./fleet-file.js";
 
 /** How many workers are asked at once for their setup, which says whether the fleet is standalone or has routers. */
@@ -62,9 +62,7 @@ function targetsWithoutRouters(
   setups: readonly WorkerSetup[],
 ): QueryTargets {
   // Put the workers that have responded first, beginning with the fittest of those that are ready.
-  const respondingWorkers = setups
-    .toSorted((a, b) => Number(b.isReady) - Number(a.isReady) || b.fitness - a.fitness)
-    .map(({ agent }) => agent);
+  const respondingWorkers = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
   const chosen = { agents: [...new Set([...respondingWorkers, ...workers])], what: "the fleet" };
   if (setups.length === 0) return { kind: "workers", ...chosen };
   const regions = Object.values(fleet.regions).filter((agents) => agents.length > 0);
@@ -112,25 +110,24 @@ interface WorkerSetup {
   readonly agent: FleetAgent;
   readonly isStandalone: boolean;
   readonly isReady: boolean;
-  readonly fitness: number;
   readonly routers: readonly string[];
 }
 
-/** Returns the setups of the first group of workers in which any responds, or an empty list if none does. */
+/** Returns the setups of the first group of workers in which any responds, fittest first, or else an empty list. */
 async function setupsOf(workers: readonly FleetAgent[]): Promise<WorkerSetup[]> {
   const ask = async (agent: FleetAgent): Promise<WorkerSetup> => {
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
-    const [{ standalone, global }, { ready }, fitness] = await Promise.all([
+    const [{ standalone, global }, { ready }] = await Promise.all([
       client.call(API.getFleet),
       client.call(API.getReadiness),
-      fitnessOf(client),
     ]);
-    return { agent, isStandalone: standalone === true, isReady: ready, fitness, routers: global };
+    return { agent, isStandalone: standalone === true, isReady: ready, routers: global };
   };
   for (let first = 0; first < Math.min(workers.length, ASKED_MAX); first += ASKED_AT_ONCE) {
-    const outcomes = await Promise.allSettled(workers.slice(first, first + ASKED_AT_ONCE).map(ask));
+    const group = workers.slice(first, first + ASKED_AT_ONCE);
+    const [outcomes, ranked] = await Promise.all([Promise.allSettled(group.map(ask)), rankByFitness(group)]);
     const setups = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
-    if (setups.length > 0) return setups;
+    if (setups.length > 0) return ranked.flatMap(({ agent }) => setups.filter((it) => it.agent === agent));
   }
   return [];
 }

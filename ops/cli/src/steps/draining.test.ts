@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { findFleetAgent, type FleetAgent } from "@patina/operator";
+import { findFleetAgent, type FleetAgent, rankByFitness } from "@patina/operator";
 import { expect, onTestFinished, test } from "vitest";
 import { wellConnectedAgent } from "./draining.js";
 
@@ -35,4 +35,12 @@ test.each<[State[], State]>([
   const expected = agents.find(({ name }) => name === best)?.api;
   expect((await wellConnectedAgent(fleet, "iad")).url).toBe(expected);
   expect((await findFleetAgent(fleet)).url).toBe(expected);
+});
+
+test.each<[number, State[]]>([
+  [1, ["healthy", "stale", "isolated"]],
+  [4, ["healthy", "of 0.5.0", "stale", "isolated"]],
+])("asking %i workers at once until one is fit ranks them as %j", async (atOnce, ranked) => {
+  const agents = await Promise.all((["isolated", "stale", "healthy", "of 0.5.0"] as const).map(agentThatIs));
+  expect((await rankByFitness(agents, { atOnce })).map(({ agent }) => agent.name)).toEqual(ranked);
 });

@@ -10,11 +10,10 @@ import { type Answer, type API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import {
   agentsOf,
   findRegionAgent,
-  FITNESS,
-  fitnessOf,
   type Fleet,
   hasAppliedDrain,
   mapLimited,
+  rankByFitness,
   rememberPeersOf,
 } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
@@ -83,15 +82,10 @@ export async function wellConnectedAgent(fleet: Fleet, region: string, ownAgent?
     return ownAgent.isFirst === true ? -1 : 1;
   };
   const agents = agentsOf(fleet, region).toSorted((a, b) => rankOf(a.name) - rankOf(b.name));
-  let impaired: PatinaClient | undefined;
-  for (const { api } of agents) {
-    const client = new PatinaClient(api, { timeoutMs: REQUEST_TIMEOUT_MS });
-    // Errors are ignored here. If no agent qualifies, the fallback below reports them.
-    const fitness = await fitnessOf(client);
-    if (fitness === FITNESS.fit) return client;
-    if (fitness === FITNESS.impaired) impaired ??= client;
-  }
-  return impaired ?? new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: REQUEST_TIMEOUT_MS });
+  // Asking one at a time avoids waiting for a dead host when an earlier one is fit.
+  const [best] = await rankByFitness(agents, { atOnce: 1 });
+  const api = best?.isConnected === true ? best.agent.api : (await findRegionAgent(fleet, region)).url;
+  return new PatinaClient(api, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 /**

@@ -7,7 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { type ClusterFacts, routerHostsAmong, shellWord } from "@patina/health";
-import { fitnessOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied } from "@patina/operator";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, rankByFitness } from "@patina/operator";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { pendingRestoreAt } from "../../steps/pending-restore.js";
@@ -61,11 +61,10 @@ export async function gatherClusterStatus(
   probed: readonly AgentState[],
   reportedDown: "none" | "some" | "all" = "none",
 ): Promise<ClusterStatus> {
-  const ready = probed.filter(({ readiness }) => readiness?.ready === true);
-  const unready = probed.filter(({ readiness }) => readiness?.ready === false);
-  const up = [...(cluster === GLOBAL_CLUSTER ? ready : await fittestFirst(ready)), ...unready].map(
-    ({ fleetAgent }) => fleetAgent,
-  );
+  const ready = probed.filter(({ readiness }) => readiness?.ready === true).map(({ fleetAgent }) => fleetAgent);
+  const unready = probed.filter(({ readiness }) => readiness?.ready === false).map(({ fleetAgent }) => fleetAgent);
+  const ranked = cluster === GLOBAL_CLUSTER ? [] : await rankByFitness(ready.slice(0, COMPARED_MAX));
+  const up = [...ranked.map(({ agent }) => agent), ...ready.slice(ranked.length), ...unready];
   const agents = await describeExpectedAgents(cluster, probed, up);
 
   const noneResponded = up.length === 0 && agents.length > 0;
@@ -105,15 +104,6 @@ export async function gatherClusterStatus(
     ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings),
   };
   return { figures, facts, up };
-}
-
-async function fittestFirst(workers: readonly AgentState[]): Promise<AgentState[]> {
-  const rate = async (state: AgentState) => ({
-    state,
-    fitness: await fitnessOf(new PatinaClient(state.fleetAgent.api)),
-  });
-  const rated = await Promise.all(workers.slice(0, COMPARED_MAX).map(rate));
-  return [...rated.toSorted((a, b) => b.fitness - a.fitness).map(({ state }) => state), ...workers.slice(COMPARED_MAX)];
 }
 
 /**

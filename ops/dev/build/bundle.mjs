@@ -10,6 +10,7 @@ import { root } from "./step.mjs";
 
 /** The entry of each workspace that has a bundle. */
 const ENTRIES = { regional: "main", global: "main", "ops/cli": "main", "packages/client": "index" };
+const COMMAND_ENTRY = "ops/cli/src/main.ts";
 /** A bundler cannot follow the usual form of this module. */
 const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js") };
 /** The library for proxies loads this only for a kind of login that Patina does not ask for. */
@@ -24,6 +25,18 @@ const OUTPUT = {
   comments: { jsdoc: false, annotation: false },
   minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
 };
+/**
+ * By default, each set of modules that the same commands share gets its own file, and loading the sixty files of `patina status`
+ * takes an eighth of its time. Each of these groups becomes one file, with those of its imports that no earlier group has.
+ * @type {import("rolldown").CodeSplittingGroup[]}
+ */
+const COMMAND_GROUPS = [
+  // The entry stays in its own file, which the test kit evaluates once for each command.
+  { name: "program", tags: ["$initial"], test: (path) => !path.endsWith(COMMAND_ENTRY) },
+  // Nearly every command that contacts a fleet needs what `status` imports.
+  { name: "fleet-client", test: /commands\/status\/status\.ts$/ },
+  { name: "fleet-dir", test: /hosts\/fleet-dir\.ts$/ },
+];
 /** The web page includes these. */
 const MANUAL = ["ops/guide", "ops/runbooks"];
 /** Gets the notices and the list of the libraries. */
@@ -66,7 +79,8 @@ async function bundle() {
     const workers = new Map();
     const plugins = [fromSource(), findWorkers(workers), noteModules(modules)];
     const input = { [name]: source };
-    const { output } = await build({ ...shared, input, output: OUTPUT, platform: "node", plugins, write: false });
+    const layout = source.endsWith(COMMAND_ENTRY) ? { ...OUTPUT, codeSplitting: { groups: COMMAND_GROUPS } } : OUTPUT;
+    const { output } = await build({ ...shared, input, output: layout, platform: "node", plugins, write: false });
     const ofWorkers = await Promise.all([...workers].map(async (worker) => filesOf(...worker)));
     built.set(source, [...output, ...ofWorkers.flat()]);
     return built.get(source);

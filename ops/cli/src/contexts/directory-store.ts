@@ -56,8 +56,7 @@ export function usesSavedCredentials(): boolean {
 }
 
 export async function fleetInDirectory(dir: string): Promise<Fleet> {
-  // This large package is loaded on demand, because most commands do not need it.
-  const { FleetDir } = await import("@patina/provisioning");
+  const { FleetDir } = await import("./provisioning.js");
   return new FleetDir(dir).agents({ withCredentials: usesSavedCredentials() });
 }
 

@@ -10,8 +10,7 @@ import type { FleetDir } from "@patina/provisioning";
  * URLs, because staging and production often use the same names.
  */
 export async function openMatchingFleetDir({ regions, global }: Fleet, dir: string): Promise<FleetDir | undefined> {
-  // This large package is loaded on demand, because most commands do not need it.
-  const { apiOf, FleetDir: Directory } = await import("@patina/provisioning");
+  const { apiOf, FleetDir: Directory } = await import("./provisioning.js");
   const found = new Directory(dir);
   if (found.isNew) return undefined;
   const apis = new Set([...Object.values(regions).flat(), ...global].map(({ api }) => api));

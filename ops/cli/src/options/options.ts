@@ -80,8 +80,7 @@ async function operatorsFleet(options: FleetOptions): Promise<Fleet | undefined>
 async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string }): Promise<Fleet | undefined> {
   const dir = options.dir ?? process.env["PATINA_FLEET_DIR"] ?? "patina-fleet";
   if (!existsSync(join(dir, "fleet.json"))) return undefined;
-  // This large package is loaded on demand, because most commands do not need it.
-  const { FleetDir } = await import("@patina/provisioning");
+  const { FleetDir } = await import("../contexts/provisioning.js");
   // A signer lets hosts join with a token, and such hosts are never added to the directory.
   if (new FleetDir(dir).read().machines.some(({ signer }) => signer === true))
     note(`${dir} does not list hosts that have enrolled themselves. To include them, name any agent with --addr.`);

@@ -187,8 +187,7 @@ async function adopt(
  * fleet may have kept every checkpoint, and the default policy would delete most of them.
  */
 async function suspendDefaultRetention(cluster: string, caFile: string): Promise<void> {
-  // This large package is loaded on demand, because most commands do not need it.
-  const { FleetDir } = await import("@patina/provisioning");
+  const { FleetDir } = await import("../../contexts/provisioning.js");
   const { PATINA_FLEET_DIR = "patina-fleet" } = process.env;
   const adopted = readCaFingerprints(caFile);
   // A fleet directory has the CA as authorities/CLUSTER/ca.crt and as operator/CLUSTER.ca.crt.

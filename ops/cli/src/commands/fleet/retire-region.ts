@@ -48,7 +48,7 @@ export function addRegionForget(parent: Command, name: string): void {
     .description("create join bundles that make the routers reject a region")
     .action(
       passRegionTo(async (region, flags: ForgetFlags) => {
-        const { FleetDir: Directory } = await import("@patina/provisioning");
+        const { FleetDir: Directory } = await import("../../contexts/provisioning.js");
         const dir = new Directory(flags.dir);
         setTargetFleet(resolve(flags.dir));
         await distrustRegion(dir, region, await runningAgentNames(dir, region), flags);

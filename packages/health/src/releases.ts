@@ -7,8 +7,13 @@ import type { Reported } from "./facts.js";
 /** The previous release. A running fleet must be upgraded one release at a time. */
 const OLDEST_SUPPORTED = "0.5.0";
 
+/** This avoids `localeCompare`, whose first call takes about 30 ms. */
 export function isSupported(version: string): boolean {
-  return version.localeCompare(OLDEST_SUPPORTED, "en", { numeric: true }) >= 0;
+  const numbers = version.split(/[.+-]/);
+  const differences = OLDEST_SUPPORTED.split(".").map((oldest, at) => Number(numbers[at] ?? 0) - Number(oldest));
+  const first = differences.find((difference) => difference !== 0) ?? 0;
+  // A version that is not a number is not known to be old.
+  return first >= 0 || Number.isNaN(first);
 }
 
 /**

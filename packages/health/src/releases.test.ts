@@ -1,0 +1,8 @@
+/** Which versions may run beside this release. */
+import { expect, test } from "vitest";
+import { isSupported } from "./releases.js";
+
+test("versions are compared number by number", () => {
+  const supported = ["0.5.0", "0.5.0-rc.1", "0.5.1", "0.10.0", "1.0.0", "dev"];
+  expect(["", "0.3.0", "0.4.10", ...supported].filter(isSupported)).toEqual(supported);
+});

@@ -11,7 +11,7 @@ export const PLANTED_BUSY = [
   },
   {
     name: "busy: the main thread syncs the file of followed apps",
-    file: "regional/src/placement/followed-database.ts",
+    file: "regional/src/placement/followed-file.ts",
     from: "PRAGMA wal_autocheckpoint = 0; ",
     to: "",
     test: SYNCS,

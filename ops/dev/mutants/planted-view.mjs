@@ -286,7 +286,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "traffic: the first heartbeat at a restarted router outranks the distance",
-    file: "packages/placement/src/region-order.ts",
+    file: "packages/placement/src/plan.ts",
     from: "if (a.roundTripRank !== b.roundTripRank)",
     to: 'if ((a.ask.grade === "fresh") !== (b.ask.grade === "fresh")) return a.ask.grade === "fresh";\n  if (a.roundTripRank !== b.roundTripRank)',
     test: TRAFFIC,

@@ -67,7 +67,7 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: the proxy is sent to the farthest region",
-    file: "packages/placement/src/region-order.ts",
+    file: "packages/placement/src/plan.ts",
     from: "roundTripRank: rttRank(view.rttMs?.(ask.region)),",
     to: "roundTripRank: -rttRank(view.rttMs?.(ask.region)),",
     test: YEAR,

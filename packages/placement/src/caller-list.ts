@@ -1,17 +1,16 @@
 /**
- * Turns an app's placement (its regions, with their machines) into the endpoint list for one client, the "caller".
- * `/endpoints`, `/placement`, watches, DNS and xDS all use `callerList`, so they give a client the same machines.
+ * Turns an app's placement into the endpoint list for one client, the "caller". `/endpoints`, `/placement`, watches,
+ * DNS and xDS all use `callerList`, so they give a client the same machines.
  */
-import type { Now } from "@patina/base";
+import { hash32, type Now } from "@patina/base";
 import { type Endpoint, WEIGHTS } from "@patina/endpoints";
+import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.js";
+import { listRegions } from "./caller-regions.js";
+import { evaluateHealth } from "./candidates.js";
+import { judgeList } from "./list-verdict.js";
+import type { Plan } from "./lookup-plan.js";
 import { isUnchanged, mergeRegions } from "./merge.js";
 import type { Placement, RegionAnswer } from "./placement.js";
-import type { Plan } from "./lookup-plan.js";
-import type { KnownApp, ListedRegion, EndpointSelection, Viewpoint } from "./caller-question.js";
-import { evaluateHealth } from "./caller-health.js";
-import { listRegions } from "./caller-regions.js";
-import { judgeList } from "./list-verdict.js";
-import { pickNearest } from "./nearest-machines.js";
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
   /** Undefined if the result is `unknown`, since an empty list means that no machine runs. */
@@ -33,25 +32,15 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
 /** Shares are rounded to millionths, as in xDS. */
 const SHARE_DIGITS = 6;
 
-/**
- * Builds the caller's endpoint list.
- *
- * @param known The app's placement, as far as this agent knows it.
- * @param selection What the caller selects, such as `{ near: "fra", tags: ["primary"] }`.
- * @param viewpoint This agent's own region and health rules.
- */
 export function callerList(known: KnownApp, selection: EndpointSelection, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
-  const { nearest } = selection; // Set if the caller wants only the nearest few machines.
+  const { nearest } = selection;
   const machines = evaluateHealth(known, selection, viewpoint);
-  // Rank the regions for the caller, and divide its traffic among them.
   const regions = listRegions(known.placement, machines, selection, viewpoint);
-  const regionsWithTraffic = regions.filter(({ seats: trafficSlots }) => trafficSlots > 0);
+  const regionsWithTraffic = regions.filter(({ seats }) => seats > 0);
   const isPlain = regionsWithTraffic.length <= 1 && regions.every(hasEqualWeights);
   const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, selection) : pickNearest(regions, nearest);
 
-  // If the list is empty only because `fra` has not responded, for example, the result is `unknown`, and the caller
-  // keeps its previous list.
   const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, machines, endpoints, selection, viewpoint);
   // `missing` has the regions that the placement lacks for every caller. `omissions` has the regions that only this
   // list lacks, for example because their data is older than the caller's `max_age`. Report each region once.
@@ -68,7 +57,6 @@ export function callerList(known: KnownApp, selection: EndpointSelection, viewpo
   };
 }
 
-/** Whether the region's `used` machines, which are the machines that receive its traffic, all have the same weight. */
 function hasEqualWeights({ used }: ListedRegion): boolean {
   return used.every(({ weight }) => weight === used[0]?.weight);
 }
@@ -119,8 +107,62 @@ export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: 
   const placement = mergeRegions(plan, answers, now);
   if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;
   return withEndpoints(
-    { placement, hasPartialMap: !plan.complete }, // If true, the app may also run in regions that were not asked.
+    { placement, hasPartialMap: !plan.complete },
     { regions: plan.regions },
     { rules: plan.endpointRules },
   );
+}
+
+type Nearest = NonNullable<EndpointSelection["nearest"]>;
+
+/** Stepping by the golden ratio spreads any number of picks evenly over the capacity slots. */
+const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
+
+/**
+ * Picks up to `count` machines. The short list mirrors the traffic split: if iad has three times the slots of fra,
+ * about three of four machines come from iad.
+ *
+ * A demoted machine must not send traffic to a farther region while its own region has usable machines.
+ * Suppose that `count` is 3, and iad has two usable machines and a demoted machine. The demoted machine is picked
+ * third, so that no machine in fra is picked, and is then removed. The client gets just iad's two usable machines.
+ */
+function pickNearest(regions: readonly ListedRegion[], nearest: Nearest): Endpoint[] {
+  const demoted = new Set(regions.flatMap((it) => (it.used.length > 0 ? it.demoted : [])));
+  if (demoted.size === 0) return pickAcrossRegions(regions, nearest);
+  const padded = regions.map((it) => (it.used.length > 0 ? { ...it, used: [...it.used, ...it.demoted] } : it));
+  return pickAcrossRegions(padded, nearest).filter((it) => !demoted.has(it));
+}
+
+/**
+ * Picks only from `used`, even if that gives too few, because the client sends traffic to every listed machine. Any
+ * demoted machines that `pickNearest` has added to `used` are only placeholders, and never reach the client.
+ */
+function pickAcrossRegions(regions: readonly ListedRegion[], { seed, count }: Nearest): Endpoint[] {
+  const nearestFirst = regions.flatMap((it) => it.used.slice(0, count));
+  const withSlots = regions.filter(({ seats }) => seats > 0);
+  if (withSlots.length < 2) return nearestFirst.slice(0, count);
+  // If the draw gives too few machines, the nearest of the others follow.
+  return [...new Set([...drawInProportion(withSlots, seed), ...nearestFirst])].slice(0, count);
+}
+
+/**
+ * Draws machines in proportion to their regions' slots. All slots are laid out in a row. Each hop lands on a slot, and
+ * takes the next machine of that slot's region. `seed` differs between agents, so agents start at different slots.
+ */
+function drawInProportion(regions: readonly ListedRegion[], seed: Nearest["seed"]): Endpoint[] {
+  const slots = regions.flatMap(({ used, seats }) => {
+    const region = { machines: used, takenCount: 0 };
+    return Array<typeof region>(seats).fill(region);
+  });
+  // Positions run from 0 to 1. With the slots [iad, iad, iad, fra] and a start at 0.1, the hops land at 0.1 (iad),
+  // 0.72 (iad), 0.34 (iad) and 0.95 (fra).
+  const startPosition = (hash32(seed) >>> 0) / 2 ** 32;
+  const drawn: Endpoint[] = [];
+  for (let hop = 0; hop < slots.length; hop++) {
+    const position = (startPosition + hop * GOLDEN_STEP) % 1;
+    const region = slots[Math.floor(position * slots.length)];
+    const machine = region?.machines[region.takenCount++];
+    if (machine !== undefined) drawn.push(machine);
+  }
+  return drawn;
 }

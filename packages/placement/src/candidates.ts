@@ -1,6 +1,9 @@
 /**
  * Evaluates the health of an app's machines, and groups them by region. These are the candidates from which
  * `callerList` selects by a client's location and tags. For a large app, the result is cached until the app changes.
+ *
+ * Whether a machine is usable depends on the others, because a list without a healthy machine fails open. It therefore
+ * matters which machines are evaluated together.
  */
 import { hash32 } from "@patina/base";
 import {
@@ -8,9 +11,11 @@ import {
   endpointOf,
   type EndpointRules,
   hasTags,
+  hasUnconfirmed,
   type ListedMachine,
   listMachines,
 } from "@patina/endpoints";
+import { type KnownApp, type EndpointSelection, requestedRegionNames, type Viewpoint } from "./caller-question.js";
 import type { PlacedRegion } from "./placement.js";
 
 export interface Candidate extends ListedMachine {
@@ -21,7 +26,7 @@ export interface Candidate extends ListedMachine {
 
 export type Candidates = ReadonlyMap<string, readonly Candidate[]>;
 
-export interface EvaluationOptions {
+interface EvaluationOptions {
   readonly rules: EndpointRules;
   /**
    * Evaluates only these regions, instead of all. If they have no healthy machine, their machines on unreachable
@@ -42,7 +47,41 @@ const CACHE_LIMITS = { machinesMin: 200, waysMax: 8 };
 /** A changed app has a new array of regions, so entries never need to be invalidated. */
 const cache = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
 
-export function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
+/** Returns each region's machines, marked as usable or not. No machine is filtered out by tag yet. */
+export function evaluateHealth(
+  { placement }: KnownApp,
+  selection: EndpointSelection,
+  { rules }: Viewpoint,
+): Candidates {
+  return candidatesOf(placement.regions, {
+    rules,
+    among: regionsToEvaluate(selection),
+    tags: tagsThatAffectHealth(placement, selection),
+    seed: selection.nearest?.seed,
+  });
+}
+
+/** Undefined means all regions. */
+function regionsToEvaluate(selection: EndpointSelection): readonly string[] | undefined {
+  const { tags = [] } = selection;
+  // A tag can move between regions. If a database's tag `primary` has moved from an unreachable worker in iad to fra,
+  // evaluating only iad would fail open to the former primary.
+  if (tags.length > 0) return undefined;
+  return requestedRegionNames(selection);
+}
+
+function tagsThatAffectHealth(
+  { regions }: KnownApp["placement"],
+  { tags = [] }: EndpointSelection,
+): EndpointSelection["tags"] {
+  // If a worker's rows may be outdated ("unconfirmed"), its machines lose their traffic, provided that other machines
+  // with the requested tags can take it.
+  if (hasUnconfirmed(regions)) return tags;
+  // Otherwise the tags make no difference. Omitting them lets more clients share one cached evaluation.
+  return undefined;
+}
+
+function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
   const machineCount = regions.reduce((sum, { instances }) => sum + instances.length, 0);
   if (machineCount < CACHE_LIMITS.machinesMin) return evaluate(regions, options);
   const key = JSON.stringify(options);
@@ -68,7 +107,6 @@ function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], s
   return byRegion;
 }
 
-/** Whether the machine gets no traffic because its whole region is unreachable ("lost"). */
 export function isOfLostRegion({ reason }: Candidate): boolean {
   return reason === "region-lost";
 }

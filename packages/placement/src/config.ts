@@ -1,10 +1,4 @@
-/**
- * The settings with which a router finds an app's machines (instances). A router holds the global index, which says,
- * for example, that `shop` runs in iad and fra. For a lookup, it asks those regions for their machines.
- *
- * Regions also write heartbeats to the index. As its last heartbeat ages, a region goes from "fresh" to "stale" to
- * "expired". Unless it is fresh, it may run apps that the index lacks, so the router may ask ("probe") it anyway.
- */
+/** The settings with which a router finds an app's machines. */
 import { assert } from "@patina/base";
 import { defaultEndpointRules, type EndpointRules } from "@patina/endpoints";
 

@@ -27,11 +27,10 @@ interface RegionTotals {
 }
 
 export class Fib {
-  /** Each app's routes as bytes, which `#codec` encodes and decodes. `#table.set` returns the previous bytes. */
+  /** Each app's routes as bytes, which `#codec` encodes and decodes. */
   readonly #table = new NameTable();
   readonly #codec = new RouteCodec();
   readonly #regions = new Map<string, RegionTotals>();
-  /** An index of the apps' names for case-insensitive lookups, such as DNS queries. */
   readonly names = new AppNames();
 
   /** Apps with at least one route. */

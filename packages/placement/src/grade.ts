@@ -13,7 +13,6 @@ export type Grade = "live" | "fresh" | "stale" | "expired";
 /** A region's last heartbeat, as the routers store it. */
 export interface RegionState {
   readonly region: string;
-  /** Rises whenever the region is restored from a backup. */
   readonly generation: number;
   /** When the heartbeat arrived, in Unix ms by the clock of the router that received it. */
   readonly heartbeatMs: number;
@@ -21,7 +20,6 @@ export interface RegionState {
   readonly apps: number;
   /** The URLs of the region's agents, starting with the one that sends the heartbeats. */
   readonly apis: readonly string[];
-  /** The region's location, if configured. */
   readonly location?: Location;
 }
 

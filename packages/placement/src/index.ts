@@ -6,9 +6,8 @@
 export { defaultRouterConfig, REGION_NAME, type RouterConfig } from "./config.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
 export { gradeOf, gradesOf, type RegionState } from "./grade.js";
-export { correctionsOf, hasAllMachineData, mergeRegions, needsFallback } from "./merge.js";
+export { correctionsOf, hasAllMachineData, mergeRegions, needsFallback, withAtMostMachines } from "./merge.js";
 export type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
-export { withAtMostMachines } from "./region-contribution.js";
 export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./near.js";
 export type { PlannedRequest, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
 export { isMapMissingAppsOf, planResolve } from "./plan.js";

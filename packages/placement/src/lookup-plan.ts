@@ -1,9 +1,6 @@
 /**
- * The inputs and the result of planning a lookup. A router holds the global index, whose entries ("routes") say, for
- * example, that `shop` runs in iad. The index names no machines, so the router must ask iad. If fra's heartbeat is
- * overdue, `shop` may have started in fra unnoticed, so the router may also ask fra (a "probe").
- *
- * `planResolve` turns the client's `ResolveOptions` and the router's knowledge (`RouterView`) into a `Plan`.
+ * The inputs and the result of `planResolve`, which turns the client's `ResolveOptions` and the router's knowledge
+ * (`RouterView`) into a `Plan`.
  */
 import type { Contact, EndpointRules } from "@patina/endpoints";
 import type { Fib, PlacementClass } from "./fib.js";
@@ -30,9 +27,7 @@ export interface Token {
 }
 
 export interface RouterView {
-  /** The in-memory map from each app to its routes. */
   readonly fib: Fib;
-  /** Each region's last heartbeat. */
   readonly regions: ReadonlyMap<string, RegionState>;
   /** True after the first synchronization with the other routers. Until then, `fib` may lack any app. */
   readonly complete: boolean;
@@ -40,7 +35,6 @@ export interface RouterView {
   readonly expected?: readonly string[];
   /** Round trips measured by this router. */
   readonly rttMs?: (region: string) => number | undefined;
-  /** Whether the region is unreachable (`lost`), or only just back (`returning`). Undefined if it is live. */
   readonly contactOf?: (region: string) => Contact | undefined;
   /** True for a live region in which fewer than half of the agents are left. */
   readonly isMinority?: (region: string) => boolean;
@@ -62,13 +56,12 @@ export interface PlannedRequest {
   readonly grade: Exclude<Grade, "live">;
   /** The age of the index's data about this region. */
   readonly ageMs: number;
-  /** `serving` if the index says that the app has a started machine there, or `standby`. Undefined without a route. */
+  /** Undefined without a route. */
   readonly class: PlacementClass | undefined;
-  /** Increases whenever the region is restored from a backup. A response with a lower number is obsolete. */
+  /** A response from a lower generation is obsolete. */
   readonly generation: number;
   /** Why the region is asked: the index lists the app there, or the app may have started there unnoticed. */
   readonly reason: "index" | "probe";
-  /** Whether the region is unreachable (`lost`), or only just back (`returning`). Undefined if it is live. */
   readonly contact?: Contact | undefined;
   /** True if fewer than half of the region's agents are left. */
   readonly isMinority?: boolean;

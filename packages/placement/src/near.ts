@@ -39,12 +39,9 @@ export function distanceTo(
 
 interface Ranked {
   readonly region: string;
-  /** `index` if the global index lists the region for the app, but the region has not reported its machines. */
   readonly source?: string;
-  /** Set if contact was `lost`. A `returning` region responds again, but not yet for long enough to rank first. */
   readonly contact?: Contact | undefined;
   readonly minority?: true | undefined;
-  /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
   readonly class?: string | undefined;
 }
 

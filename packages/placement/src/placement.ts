@@ -1,9 +1,6 @@
 /**
  * The data of a router's lookup of one app. Each region that is asked gives a `RegionAnswer`. `mergeRegions` turns each
  * answer into a `PlacedRegion`, and combines those into the app's `Placement`, which `/v1/apps/:app/placement` returns.
- *
- * "The index" is the routers' table of which regions run each app. It has no machines. A region's `generation`
- * increases whenever the region is restored from a backup.
  */
 import type { Contact, Endpoint, RegionMachines } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
@@ -61,7 +58,7 @@ export interface LastAnswer extends RegionDetails {
 
 export interface PlacedRegion extends RegionDetails {
   readonly region: string;
-  /** From the index: `serving` if a machine is started, or else `standby`. Undefined if the index has no entry. */
+  /** Undefined if the index has no entry. */
   readonly class?: PlacementClass | undefined;
   /**
    * If the region answers: `live`, or `fresh` for a cached answer, or `stale` if its agent is behind. Otherwise

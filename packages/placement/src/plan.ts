@@ -1,22 +1,20 @@
 /**
  * Plans a router's lookup of one app: which regions to ask, in which order, and whether an empty result proves that the
- * app is absent. The router's map (`fib`) has a "route" for each region that runs the app. Where the map may be out of
- * date, the plan also "probes" regions without a route. A lookup has two rounds:
+ * app is absent. Where the router's map may be out of date, the plan also "probes" regions without a route. A lookup
+ * has two rounds:
  *
  * 1. `asks` are sent in parallel, to the regions with a route and to those whose updates do not reach this router.
  * 2. `fallback` probes the other regions whose routes may be incomplete, if round 1 finds no healthy machine.
  *
  * For example, `shop` has a route to `iad`, and the heartbeat of `fra` is overdue: ask `iad`, and fall back to `fra`.
  */
-import type { Now } from "@patina/base";
+import { type Now, rendezvous } from "@patina/base";
 import { checkRouterConfig, type RouterConfig } from "./config.js";
 import type { Route } from "./fib.js";
 import { gradeOf } from "./grade.js";
-import type { PlannedRequest, Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
-import { chooseRounds } from "./lookup-rounds.js";
-import { describeOmittedRegions } from "./omitted-regions.js";
+import type { Missing, Plan, PlannedRequest, ResolveOptions, RouterView } from "./lookup-plan.js";
+import { distanceTo, type Location, type Near, healthRankOf, rttRank } from "./near.js";
 
-/** Plans one lookup. This is a pure function. */
 export function planResolve(
   view: RouterView,
   app: string,
@@ -33,20 +31,17 @@ export function planResolve(
   const { firstRound, secondRound } = chooseRounds(view, app, { listed, probes }, options, config);
 
   const hasFirstRound = firstRound.asks.length > 0; // An empty first round is replaced by the second round.
-  // A cached response may replace a request to the region only if the client has set `maxAgeMs`.
   const mustBypassCache = options.requireLive === true || options.wait !== undefined;
-  const cachedResponseMaxAgeMs = mustBypassCache ? 0 : (options.maxAgeMs ?? 0);
   return {
     app,
     regions: options.regions,
     asks: hasFirstRound ? firstRound.asks : secondRound.asks,
     fallback: hasFirstRound ? secondRound.asks : [],
-    // The regions that will not be asked. The result uses their routes in place of a response, or reports them missing.
     ...describeOmittedRegions(view, { routes, wanted, firstRound, secondRound }),
     complete: view.complete && view.regions.size > 0, // A map that knows no region cannot prove that an app is absent.
     requireLive: options.requireLive ?? false,
-    maxAgeMs: options.maxAgeMs ?? Infinity, // This limit applies to all data, whether cached or just received.
-    keptMaxMs: cachedResponseMaxAgeMs,
+    maxAgeMs: options.maxAgeMs ?? Infinity,
+    keptMaxMs: mustBypassCache ? 0 : (options.maxAgeMs ?? 0),
     wait: options.wait,
     instancesMax: config.instancesMax,
     endpointRules: config.endpointRules,
@@ -65,13 +60,12 @@ function planRequest(
   return {
     region,
     apis: state?.apis ?? [],
-    ...gradeOf(state, now, config), // The grade is `fresh` unless the region's heartbeat is overdue.
-    class: route?.class, // `serving` or `standby`.
-    // Each restore from a backup increases the region's generation. A response from a lower generation is ignored.
+    ...gradeOf(state, now, config),
+    class: route?.class,
     generation: Math.max(route?.generation ?? 0, state?.generation ?? 0),
     reason: route === undefined ? "probe" : "index",
-    contact: view.contactOf?.(region), // Set if the region is unreachable, or only just back.
-    isMinority: view.isMinority?.(region) === true, // Fewer than half of its agents are left.
+    contact: view.contactOf?.(region),
+    isMinority: view.isMinority?.(region) === true,
   };
 }
 
@@ -90,7 +84,7 @@ function planProbes(
     .filter(({ region, grade }) => {
       const isMapUnreliable =
         grade !== "fresh" || isMapMissingAppsOf(view, region) || view.isIndexUnreliable?.(region) === true;
-      // With `wait`, the client asks to see a recent write. That write may have started the app in any region.
+      // The awaited write may have started the app in any region.
       const awaitsWrite = wait !== undefined;
       return !view.complete || isMapUnreliable || awaitsWrite;
     });
@@ -102,4 +96,156 @@ function planProbes(
  */
 export function isMapMissingAppsOf({ fib, regions }: RouterView, region: string): boolean {
   return fib.appCountIn(region) < (regions.get(region)?.apps ?? 0);
+}
+
+interface Candidates {
+  /** Requests to the regions for which the global index lists the app. */
+  readonly listed: readonly PlannedRequest[];
+  /** Requests to regions that might have the app although the index does not say so. */
+  readonly probes: readonly PlannedRequest[];
+}
+
+/** The requests that are sent, and the others, each with a note that says why it is skipped. */
+interface Round {
+  readonly asks: readonly PlannedRequest[];
+  readonly skipped: readonly { readonly ask: PlannedRequest; readonly note: string }[];
+}
+
+function chooseRounds(
+  view: RouterView,
+  app: string,
+  { listed, probes }: Candidates,
+  options: ResolveOptions,
+  config: RouterConfig,
+): { firstRound: Round; secondRound: Round } {
+  const awaitsWrite = options.wait !== undefined;
+  const isUrgent = ({ region }: PlannedRequest): boolean => awaitsWrite || view.unheard?.includes(region) === true;
+  const chooseBest = (candidates: readonly PlannedRequest[], max: number): Round =>
+    limitAsks(sortByPreference(view, app, candidates, options.near), max);
+
+  // First round: the listed regions, and the probes that cannot wait. Probes normally have a low limit (`probesMax`),
+  // but an awaited write could be in any region, so only the limit of the whole round applies (`candidatesMax`).
+  const urgentProbes = chooseBest(probes.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
+  const { asks, skipped } = chooseBest([...listed, ...urgentProbes.asks], config.candidatesMax);
+  const firstRound = { asks, skipped: [...skipped, ...urgentProbes.skipped] };
+  // Second round: all other probes.
+  const notUrgent = probes.filter((ask) => !isUrgent(ask));
+  return { firstRound, secondRound: chooseBest(notUrgent, config.probesMax) };
+}
+
+/** Selects the first `asksMax` regions that have an address, and notes why each of the others is not asked. */
+function limitAsks(ordered: readonly PlannedRequest[], asksMax: number): Round {
+  const withAddress = ordered.filter(({ apis }) => apis.length > 0);
+  const asks = withAddress.slice(0, asksMax);
+  const overLimit = withAddress
+    .slice(asksMax)
+    .map((ask) => ({ ask, note: `not asked: more than ${asksMax} candidates` }));
+  const withoutAddress = ordered.filter(({ apis }) => apis.length === 0);
+  return {
+    asks,
+    skipped: [...overLimit, ...withoutAddress.map((ask) => ({ ask, note: "not asked: no address known" }))],
+  };
+}
+
+/** In each number, lower is better. */
+interface ScoredRequest {
+  readonly ask: PlannedRequest;
+  readonly healthRank: number;
+  readonly distance: number;
+  readonly roundTripRank: number;
+  readonly hashPosition: number;
+}
+
+/**
+ * Health counts first, then distance from the client, then the router's round-trip time. A hash of the app's name
+ * breaks ties. Health does not include the age of a region's heartbeat, because after a router's restart the first
+ * heartbeat to arrive would then win.
+ */
+function sortByPreference(
+  view: RouterView,
+  app: string,
+  asks: readonly PlannedRequest[],
+  near: Near | undefined,
+): PlannedRequest[] {
+  const locationOf = (region: string): Location | undefined => view.regions.get(region)?.location;
+  const names = asks.map(({ region }) => region);
+  const hashPositions = new Map(rendezvous(app, names).map((region, position) => [region, position]));
+  const scored = asks.map((ask) => ({
+    ask,
+    healthRank: healthRankOf(ask),
+    distance: distanceTo(ask.region, near, locationOf),
+    roundTripRank: rttRank(view.rttMs?.(ask.region)),
+    hashPosition: hashPositions.get(ask.region) ?? 0,
+  }));
+  scored.sort((a, b) => (isPreferred(a, b) ? -1 : 1));
+  return scored.map((entry, position) => {
+    const { ask } = entry;
+    const hasBestHealth = ask.contact === undefined && ask.class !== "standby";
+    if (hasBestHealth) return ask;
+    const farther = scored.slice(0, position).filter((other) => isNearer(entry, other));
+    return farther.length === 0 ? ask : { ...ask, nearerThan: farther.map((other) => other.ask.region) };
+  });
+}
+
+function isPreferred(a: ScoredRequest, b: ScoredRequest): boolean {
+  return a.healthRank === b.healthRank ? isNearer(a, b) : a.healthRank < b.healthRank;
+}
+
+function isNearer(a: ScoredRequest, b: ScoredRequest): boolean {
+  if (a.distance !== b.distance) return a.distance < b.distance;
+  if (a.roundTripRank !== b.roundTripRank) return a.roundTripRank < b.roundTripRank;
+  return a.hashPosition <= b.hashPosition;
+}
+
+interface Lookup {
+  readonly routes: readonly Route[];
+  /** The regions to which the client has limited the lookup, if it has. */
+  readonly wanted: ReadonlySet<string> | undefined;
+  readonly firstRound: Round;
+  readonly secondRound: Round;
+}
+
+/**
+ * Most regions that are not asked are reported as missing, so that the client does not mistake an empty result for
+ * proof that the app is absent.
+ */
+function describeOmittedRegions(
+  view: RouterView,
+  { routes, wanted, firstRound, secondRound }: Lookup,
+): Pick<Plan, "unasked" | "unverified" | "missing"> {
+  // If the index lists the app in a skipped region, the result can use the index entry in place of an answer.
+  const answeredFromIndex = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
+
+  // A probed region has no index entry, so if the probe is skipped, nothing is known about the region.
+  const alwaysMissing = skippedProbesIn(firstRound.skipped);
+  if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, routes, wanted));
+
+  // These regions matter only if the first round finds no healthy machine.
+  const missingIfFallbackIsNeeded = skippedProbesIn(secondRound.skipped);
+  if (wanted === undefined) missingIfFallbackIsNeeded.push(...unpublishedRegions(view, routes));
+
+  return { unasked: answeredFromIndex, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
+}
+
+/** Returns the regions of the skipped probes, each with a reason such as "not asked: no address known". */
+function skippedProbesIn(skipped: Round["skipped"]): Missing[] {
+  return skipped.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
+}
+
+/** Returns the wanted regions that the router does not know, and the regions that have the app but are not wanted. */
+function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string>): Missing[] {
+  const routed = new Set(routes.map(({ region }) => region));
+  const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));
+  const outside = [...routed].filter((region) => !wanted.has(region));
+  return [
+    ...unknown.map((region) => ({ region, reason: "unknown region" })),
+    ...outside.map((region) => ({ region, reason: "has the app, but is not among the regions asked for" })),
+  ];
+}
+
+/** The regions that the router expects, but has never heard from. */
+function unpublishedRegions(view: RouterView, routes: readonly Route[]): Missing[] {
+  const routed = new Set(routes.map(({ region }) => region));
+  const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
+  return unpublished.map((region) => ({ region, reason: "it has not published anything yet" }));
 }

@@ -1,7 +1,6 @@
 /**
- * One agent of each region, its publisher, sends the region's heartbeats to the routers. If a network partition splits
- * the region, each side may have a publisher of its own. The two may not notice each other: both overwrite the same
- * row, so each may find its own heartbeat whenever it reads that row.
+ * If a network partition splits a region, each side may have a publisher of its own. The two may not notice each
+ * other: both overwrite the same row, so each may find its own heartbeat whenever it reads that row.
  *
  * A router, however, sees their heartbeats alternate. This class detects that, and also measures how long a region has
  * had a single publisher.

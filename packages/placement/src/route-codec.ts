@@ -13,7 +13,7 @@ export type PlacementClass = "serving" | "standby";
 export interface Route {
   readonly region: string;
   readonly class: PlacementClass;
-  /** The region's generation when it published the row. Each restore from a backup increases the generation. */
+  /** The region's generation when it published the row. */
   readonly generation: number;
   /** The row's timestamp, from a 64-bit hybrid logical clock. */
   readonly highWater: Hlc;

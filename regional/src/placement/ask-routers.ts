@@ -1,7 +1,4 @@
-/**
- * A client asks its local worker where an app runs (`/placement`). If the worker cannot answer from its own region or
- * its cache, it forwards the request to the routers, which index all regions, until one of them responds.
- */
+/** Forwards a `/placement` request to the routers, until one of them responds. */
 import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -15,7 +12,6 @@ const ROUTER_TIMEOUT_MS = 3000;
 
 interface AskingWorker {
   readonly region: string;
-  /** `link` knows the routers' addresses. `whyNoRouter` is the reason to report if there is no router to ask. */
   readonly source: Pick<WorkerSource, "link" | "whyNoRouter">;
   /** Called when no router has responded. */
   readonly onFailure: () => void;

@@ -27,7 +27,6 @@ export function directPlacement(finder: PlacementFinder, parts: Pick<RegionAppSt
   parts.onChanged((app) => (app === undefined ? byApp.clear() : byApp.delete(app)));
   return (url) => {
     const app = PLAIN_PLACEMENT_URL.exec(url)?.[1];
-    // Reuse is safe only while this agent has all of its region's changes, and not in or just after an outage.
     if (app === undefined || !finder.mayReuseResponses) return undefined;
     const cached = byApp.get(app);
     if (cached !== undefined) return cached;

@@ -1,10 +1,6 @@
-/**
- * Reads and writes `followed.db`, the SQLite file in which a worker keeps the apps that it subscribes to across a
- * restart. The apps' states, with their machines in other regions, come from routers.
- */
+/** Reads and writes the rows of `followed.db`, in which a worker keeps its subscribed apps across a restart. */
 import type { Database } from "@patina/sqlite";
-import { applyPatch, type FleetPart, type KnownPlace, type PartPatch } from "@patina/view";
-import { PatchSeries } from "./patch-series.js";
+import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } from "@patina/view";
 
 /**
  * The file's tables. All times are Unix milliseconds.
@@ -134,4 +130,33 @@ export function saveContactTimeAndRegions(
   regions: readonly { readonly region: string; readonly location: KnownPlace["location"] }[],
 ): void {
   db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(contactMs, JSON.stringify(regions));
+}
+
+/** Each patch counts as at least this long, which limits how many must be applied at startup. */
+const PATCH_CHARS_MIN = 2048;
+
+/**
+ * Rewriting a large app after each change would be slow, so the app is written in full once, followed by a series of
+ * patches. The series ends when the patches together are as long as the app. For example, an app of 100 KiB is
+ * rewritten after 50 small patches.
+ */
+class PatchSeries {
+  /** When the state that was written in full had arrived. The patches refer to that state by this time. */
+  readonly baseArrivedMs: number;
+  #lastState: FleetPart;
+  #charsLeft: number;
+
+  constructor(baseState: FleetPart, baseArrivedMs: number, baseChars: number) {
+    this.baseArrivedMs = baseArrivedMs;
+    this.#lastState = baseState;
+    this.#charsLeft = baseChars;
+  }
+
+  /** Returns the changes since the last state as JSON, or undefined if the app has to be written in full again. */
+  nextPatch(state: FleetPart): string | undefined {
+    const patch = JSON.stringify(patchOf(this.#lastState, state) ?? {});
+    this.#lastState = state;
+    this.#charsLeft -= Math.max(PATCH_CHARS_MIN, patch.length);
+    return this.#charsLeft < 0 ? undefined : patch;
+  }
 }

@@ -24,10 +24,8 @@ import {
 interface OwnCatalogInputs {
   readonly daemon: Daemon;
   readonly rules: EndpointRules;
-  /** The stream of app updates that this worker serves from its replica. */
   readonly feed: Feed;
   readonly source: WorkerSource;
-  /** The cache of the apps that this worker subscribes to. */
   readonly view: View;
 }
 
@@ -40,8 +38,7 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
     keepMs: Infinity, // The machines stay listed however long the link is silent.
     regions: () => [ownRegion],
     mayHave: () => true, // Could this region have the app? Only a router has an index that could rule that out.
-    follow: (app) => subscribeInOwnRegion(view, app), // Called when a client requests an app.
-    // The catalog passes `addRegion` to receive each region's link. A worker adds its only region immediately.
+    follow: (app) => subscribeInOwnRegion(view, app),
     onRegion: (addRegion) => {
       const connect = connectLocally<RegionPart>(feed, clock);
       const link: RegionLink = new Link({
@@ -53,7 +50,6 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
         sizeOf: sizeOfRegionPart,
       });
       daemon.onStop(() => link.close());
-      // While this worker's replica is stale, `borrowed` has fresher copies of apps, fetched through a router.
       addRegion(ownRegion, link, source.borrowed);
     },
   };

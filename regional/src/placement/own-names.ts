@@ -1,7 +1,6 @@
 /**
  * Tracks this region's apps whose names contain capitals or dots, so that the DNS server can find them without a
- * router. DNS ignores case, so a query for `shop` has to find the app `Shop`. It also has to know that `shop` exists as
- * a parent name if there is an app `api.shop`. The "spellings" of a lower-case name hold both kinds of information.
+ * router.
  */
 import type { Daemon } from "@patina/daemon";
 import { AppNames, relatedNames, type Spellings } from "@patina/placement";
@@ -17,7 +16,6 @@ export class OwnNames {
   readonly #onChanged: (name: string) => void;
   readonly #names = new AppNames();
   readonly #apps = new Set<string>();
-  /** A queue that passes each app to `#updateSpellings` in the background, and pauses (`rests`) between rounds. */
   readonly #unchecked = new Backlog({ clock: systemClock, rests: true, work: (app) => this.#updateSpellings(app) });
   #isStarted = false;
 
@@ -28,7 +26,6 @@ export class OwnNames {
     this.#onChanged = onChanged;
     parts.onChanged((app) => {
       if (!this.#isStarted) return;
-      // `undefined` means that any app may have changed.
       if (app === undefined) this.#queueAllApps();
       else this.#queueApp(app);
     });
@@ -59,13 +56,12 @@ export class OwnNames {
   }
 
   #queueApp(app: string): void {
-    // An app's related names are its lower-case form and its parent names. A plain name has none, and is not tracked.
+    // A plain name has no related names, and is not tracked.
     if (relatedNames(app).length > 0) this.#unchecked.add(app);
   }
 
   /** Updates the spellings if the app has appeared or disappeared since its last check. */
   #updateSpellings(app: string): void {
-    // Every app of this region has a class, either `serving` or `standby`.
     const exists = this.#appReader.classOf(app) !== undefined;
     if (exists === this.#apps.has(app)) return;
     if (exists) this.#apps.add(app);

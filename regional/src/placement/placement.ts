@@ -1,21 +1,36 @@
 /**
- * Serves `/placement` on a worker, so that clients on the same host can resolve any app at one address. A placement is
- * the regions in which an app runs, with their machines. `find` tries four sources in turn: the worker's own region,
- * its cache of other regions (the `view`), a router, and finally whatever it last knew.
+ * Serves `/placement` on a worker, so that clients on the same host can resolve any app at one address. `find` tries
+ * four sources in turn: the worker's own region, its view, a router, and finally whatever it last knew.
  */
-import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
+import { appNameProblem, asAppError } from "@patina/base";
+import { type EndpointRules, listMachines } from "@patina/endpoints";
+import {
+  hasAllMachineData,
+  type KnownApp,
+  nearestFirst,
+  type PlacedRegion,
+  type Placement,
+  type ResolveOptions,
+  withAtMostMachines,
+  withEndpoints,
+} from "@patina/placement";
 import { monotonicMs } from "@patina/system";
-import { ALL_OTHERS, toPlacedRegion, type WorkerSource } from "@patina/view";
-import { parseResolveOptions, snapshotWhenLoaded as untilLoaded } from "@patina/view-io";
+import {
+  ALL_OTHERS,
+  type AppSnapshot,
+  type DetailLevel,
+  toPlacedRegion,
+  type View,
+  withAddedAge,
+  type WorkerSource,
+} from "@patina/view";
+import { parseResolveOptions, snapshotWhenLoaded } from "@patina/view-io";
 import type { RegionAppStates } from "../machines/region-parts.js";
 import { askRouters } from "./ask-routers.js";
-import { buildPlacement, type PlacementContext } from "./build-placement.js";
-import { correctRouterResponse, type OutageStatus } from "./correct-router.js";
-import { hasHealthyEndpoint, isEnoughLocally } from "./enough-locally.js";
-import { isRecentEnough, KnownRegions, type KnownRegionsOptions } from "./known-regions.js";
-import { selectOnlyRegion } from "./only-region.js";
 
-export interface PlacementRequest {
+const INSTANCES_MAX = 1000;
+
+interface PlacementRequest {
   readonly app: string;
   /** Include the machines of all regions. */
   readonly isEverywhere: boolean;
@@ -23,126 +38,59 @@ export interface PlacementRequest {
   readonly query: URLSearchParams;
 }
 
-export interface PlacementFinderOptions extends KnownRegionsOptions, PlacementContext {
-  /** Reads an app's state (`part`) from this worker's replica. */
+interface PlacementFinderOptions {
+  readonly region: string;
+  readonly rules: EndpointRules;
+  readonly view: View;
+  readonly source: WorkerSource;
   readonly parts: Pick<RegionAppStates, "replyOf" | "trackReplica">;
-  /** Supplies the connection to a router (`link`), this region's apps, and this region's outage status. */
-  readonly source: Pick<WorkerSource, "link" | "ownRegionState" | "ownOutageLabels" | "whyNoRouter">;
+  /** How long this agent's replica has been stale, or 0 if it is current. */
+  readonly staleMs: () => number;
   /** Whether this region is known to be the only one, in a fleet without routers. */
   readonly isWholeFleet: () => boolean;
   /** Called when no router has responded. */
   readonly onFailure: () => void;
 }
 
+/** How much of the fleet a lookup has covered. */
+type Coverage = Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "expectsNoOtherRegion">;
+type OutageStatus = Pick<PlacedRegion, "contact" | "minority">;
+
 export class PlacementFinder {
   readonly #options: PlacementFinderOptions;
-  /**
-   * Reads an app's regions from the replica and the cache. `subscribe` starts caching an app, and returns its entry.
-   */
-  readonly #knownRegions: KnownRegions;
 
   constructor(options: PlacementFinderOptions) {
     this.#options = options;
-    this.#knownRegions = new KnownRegions(options, monotonicMs);
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
     const { source, staleMs, view } = this.#options;
     const { link } = source;
-    if (this.#options.isWholeFleet()) return this.#findInSingleRegionFleet(app, parseOptions(query));
+    if (this.#options.isWholeFleet()) return this.#fromOnlyRegion(app, parseOptions(query));
 
     // While this worker's replica is stale, even its own region's machines come through a router. Wait for them.
-    if (staleMs() > 0) {
-      const subscription = this.#knownRegions.subscribe(app, "own");
-      if (subscription?.isPending === true) await untilLoaded(view, app, "own");
-    }
+    if (staleMs() > 0 && this.#subscribe(app, "own")?.isPending === true) await snapshotWhenLoaded(view, app, "own");
 
     // 1. This region alone, unless the client wants all regions, or this region is in or just after an outage.
-    const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
-    // The local response is incomplete, because the other regions have not been asked.
-    const localPlacement =
-      localRegion && buildPlacement(this.#options, app, [localRegion], { complete: false, missing: [] });
+    const localRegion = isEverywhere ? undefined : this.#usableOwnRegion(app, query);
     const ownStatus = this.#ownRegionStatus;
-    // `contact` is normally undefined. It is `lost` while the region is cut off, and `returning` just afterwards.
-    const isInOrAfterOutage = ownStatus.contact !== undefined;
-    if (localPlacement !== undefined && !isInOrAfterOutage) {
-      // This region is enough if it has a healthy endpoint. For an app without endpoints in any region, such as a queue
-      // consumer, a running machine is enough.
-      const isEnough = await isEnoughLocally(localPlacement, this.#knownRegions, this.#options);
-      if (isEnough) return localPlacement;
+    if (localRegion !== undefined && ownStatus.contact === undefined) {
+      const local = this.#build(app, [localRegion], { complete: false, missing: [] });
+      if (await this.#isEnoughLocally(local)) return local;
     }
 
-    // 2. The cache, if it is recent enough for the client's `max_age`.
+    // 2. The view, if it is recent enough for the client's `max_age`.
     const options = parseOptions(query);
-    const cached = this.#subscribeAndReadCache(app, options);
+    const cached = this.#fromView(app, options);
     if (cached !== undefined) return cached;
 
     // 3. A router. Skip the request if the routers are known to be unresponsive, because it would only time out.
     const answer = link.isTimingOut ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
-    const hasRouterResponded = "result" in answer;
-    if (hasRouterResponded) {
-      // The worker fills in what it knows better: its own region, and cached regions that the router cannot reach.
-      const local = { knownRegions: this.#knownRegions, hasUsableRows: localRegion !== undefined, ownStatus };
-      return correctRouterResponse(app, answer, options, local, this.#options);
-    }
+    if ("result" in answer) return this.#fromRouter(answer, options, localRegion !== undefined, ownStatus);
 
     // 4. The last known machines.
-    return this.#lastKnown(app, options, answer.reason);
+    return this.#fromLastKnown(app, options, answer.reason);
   }
-
-  /** Builds the response in a fleet without routers, where this region is the only one. */
-  #findInSingleRegionFleet(app: string, options: ResolveOptions): Placement {
-    const { region, source } = this.#options;
-    const { regions, missing } = selectOnlyRegion(region, source.ownRegionState(app, "rows"), options);
-    // With `?wait=`, a client asks to see a certain write. The HTTP route waits for the write, and removes `wait` from
-    // the query once the write has arrived. If `wait` is still set, this region therefore lacks the write.
-    const lacksWrite = options.wait !== undefined;
-    const complete = missing.length === 0 && !lacksWrite;
-    const placement = buildPlacement(this.#options, app, regions, { complete, missing }, options);
-    return lacksWrite ? { ...placement, hasWaited: false } : placement;
-  }
-
-  /**
-   * Returns this region's machines, unless they are too old for the client. A router may then reach a more current
-   * agent of the region.
-   */
-  #usableLocalRegion(app: string, query: URLSearchParams): PlacedRegion | undefined {
-    const localRegion = this.#knownRegions.inOwnRegion(app);
-    if (localRegion === undefined) return undefined;
-    const isTooOld = localRegion.ageMs > 0 && !isRecentEnough(localRegion, parseOptions(query));
-    return isTooOld ? undefined : localRegion;
-  }
-
-  get #ownRegionStatus(): OutageStatus {
-    const { source } = this.#options;
-    const reachesRouter = source.link.failure === undefined;
-    return source.ownOutageLabels(reachesRouter);
-  }
-
-  #subscribeAndReadCache(app: string, options: ResolveOptions): Placement | undefined {
-    const cachedApp = this.#knownRegions.subscribe(app);
-    if (cachedApp === undefined) return undefined;
-    const regions = this.#knownRegions.cachedIfAcceptable(cachedApp, options);
-    if (regions === undefined) return undefined;
-    const coverage = { complete: true, missing: [] };
-    return buildPlacement(this.#options, cachedApp.placement.app, regions, coverage, { near: options.near });
-  }
-
-  /** Builds the incomplete response that is given when no router responds. */
-  #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
-    const regions = this.#knownRegions.lastKnown(app, options, reason);
-    const cachedApp = this.#knownRegions.subscribe(app);
-    // If a router last said that `web` runs only in iad and fra, `web` is unlikely to run elsewhere. At first, the
-    // cache shows this as `hasPartialMap: false`. Once the cache notices that the routers are down, or if there are no
-    // routers, it sets `expectsNoOtherRegion` instead.
-    const knowsAllRegionsOfApp = cachedApp?.hasPartialMap === false;
-    const expectsNoOtherRegion = knowsAllRegionsOfApp || cachedApp?.expectsNoOtherRegion;
-    const missing = [{ region: ALL_OTHERS, reason }];
-    return buildPlacement(this.#options, app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
-  }
-
-  // The HTTP route avoids calling `find` by reusing the JSON of step 1's responses. The two members below tell the
-  // route when reuse is safe.
 
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
   get mayReuseResponses(): boolean {
@@ -160,9 +108,202 @@ export class PlacementFinder {
     const here = part && toPlacedRegion(region, part, replicaStaleMs);
     // A reused response must not change with time. An age above 0 would grow, and records of moves would expire.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
-    const localPlacement = buildPlacement(this.#options, app, [here], { complete: isWholeFleet(), missing: [] });
+    const localPlacement = this.#build(app, [here], { complete: isWholeFleet(), missing: [] });
     return hasHealthyEndpoint(localPlacement) ? localPlacement : undefined;
   }
+
+  #fromOnlyRegion(app: string, options: ResolveOptions): Placement {
+    const { region, source } = this.#options;
+    const { regions, missing } = selectOnlyRegion(region, source.ownRegionState(app, "rows"), options);
+    // The HTTP route removes `wait` from the query once the write has arrived.
+    const lacksWrite = options.wait !== undefined;
+    const placement = this.#build(app, regions, { complete: missing.length === 0 && !lacksWrite, missing }, options);
+    return lacksWrite ? { ...placement, hasWaited: false } : placement;
+  }
+
+  /**
+   * Returns this region's machines, unless they are too old for the client. A router may then reach a more current
+   * agent of the region.
+   */
+  #usableOwnRegion(app: string, query: URLSearchParams): PlacedRegion | undefined {
+    const here = this.#ownRegion(app);
+    const isTooOld = here !== undefined && here.ageMs > 0 && !isRecentEnough(here, parseOptions(query));
+    return isTooOld ? undefined : here;
+  }
+
+  /**
+   * This region is normally enough only if it has a healthy endpoint. But some apps, such as queue consumers, have no
+   * endpoint in any region. For those, a started machine without an address is enough.
+   */
+  async #isEnoughLocally(local: Placement): Promise<boolean> {
+    const { rules, view } = this.#options;
+    if (hasHealthyEndpoint(local)) return true;
+    const { app, regions } = local;
+    const runsWithoutAddresses = regions[0]?.class === "serving" && listMachines(regions, rules).length === 0;
+    if (!runsWithoutAddresses) return false;
+    // Look for endpoints in other regions. If the view is full, assume that there are none.
+    if (this.#subscribe(app, "endpoints") === undefined) return true;
+    const inAllRegions = await snapshotWhenLoaded(view, app, "endpoints");
+    return (inAllRegions.endpoints()?.length ?? 0) === 0;
+  }
+
+  /** Always subscribes to the app, so that the app stays known while the routers are down. */
+  #fromView(app: string, options: ResolveOptions): Placement | undefined {
+    const { region, staleMs } = this.#options;
+    const snapshot = this.#subscribe(app);
+    const needsRouter = options.requireLive === true || options.wait !== undefined || options.regions !== undefined;
+    if (snapshot?.placement.complete !== true || needsRouter) return undefined;
+    // A snapshot counts as at least 1 ms old, so a client must opt in with `max_age`.
+    const nowMs = monotonicMs();
+    const ageMs = Math.max(1, snapshot.ageMs(nowMs));
+    if (ageMs > (options.maxAgeMs ?? 0)) return undefined;
+    const regions = snapshot.placement.regions.map((it): PlacedRegion => {
+      const isFromReplica = it.region === region && staleMs() === 0;
+      const hasOwnAge = isFromReplica || it.grade === "stale";
+      return hasOwnAge ? withAddedAge(it, nowMs - snapshot.madeMs) : { ...it, grade: "fresh", source: "kept", ageMs };
+    });
+    return this.#build(app, regions, { complete: true, missing: [] }, options);
+  }
+
+  /**
+   * Corrects a router's response where this worker knows better. For example, a worker in iad may have cached machines
+   * of fra, which the router cannot reach, and rows in iad that the routers have not indexed.
+   */
+  #fromRouter(response: Placement, options: ResolveOptions, hasOwnRows: boolean, ownStatus: OutageStatus): Placement {
+    const { region } = this.#options;
+    const { app } = response;
+    const betterKnown = [...(hasOwnRows ? [region] : []), ...unreachedRegions(response)];
+    const known = betterKnown.length === 0 ? [] : this.#lastKnownRegions(app, options, "the router does not reach it");
+    const fromWorker = known.filter((it) => betterKnown.includes(it.region) && listsMachines(it));
+    const fromRouter = response.regions.filter((it) => !fromWorker.some((other) => other.region === it.region));
+    const regions = [...fromWorker, ...fromRouter].map((it) =>
+      it.region === region ? withOutageStatus(it, ownStatus) : it,
+    );
+    if (regions.length === 0) return response;
+    // The regions may have changed, so the router's endpoint list is dropped and computed again.
+    const { endpoints: _routerEndpoints, ...rest } = response;
+    return { ...rest, ...this.#build(app, regions, response, options) };
+  }
+
+  #fromLastKnown(app: string, options: ResolveOptions, reason: string): Placement {
+    const regions = this.#lastKnownRegions(app, options, reason);
+    const snapshot = this.#subscribe(app);
+    // The view sets `expectsNoOtherRegion` only once it has noticed that the routers are down.
+    const expectsNoOtherRegion = snapshot?.hasPartialMap === false || snapshot?.expectsNoOtherRegion;
+    const missing = [{ region: ALL_OTHERS, reason }];
+    return this.#build(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
+  }
+
+  /** Returns the known regions that the client's `options` allow. `reason` says why there is no newer data. */
+  #lastKnownRegions(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
+    const { region } = this.#options;
+    const snapshot = this.#subscribe(app);
+    const cached = snapshot === undefined || options.requireLive === true ? [] : lastKnownIn(snapshot, reason);
+    return [this.#ownRegion(app), ...cached.filter((it) => it.region !== region)]
+      .filter((it) => it !== undefined)
+      .filter((it) => (options.regions?.includes(it.region) ?? true) && isRecentEnough(it, options));
+  }
+
+  #ownRegion(app: string): PlacedRegion | undefined {
+    const { here, liveAge } = this.#options.source.ownRegionState(app, "rows");
+    if (here === undefined || liveAge === undefined) return here;
+    // Borrowed data is `fresh` at best.
+    const grade = here.grade === "live" ? "fresh" : here.grade;
+    return { ...here, ageMs: Math.max(here.ageMs, liveAge(monotonicMs())), source: "kept", grade };
+  }
+
+  get #ownRegionStatus(): OutageStatus {
+    const { source } = this.#options;
+    return source.ownOutageLabels(source.link.failure === undefined);
+  }
+
+  /** Returns undefined if the name is invalid or the view is full. */
+  #subscribe(app: string, need: DetailLevel = "rows"): AppSnapshot | undefined {
+    try {
+      return appNameProblem(app) === undefined ? this.#options.view.subscribeAndRead(app, need) : undefined;
+    } catch (thrown) {
+      if (asAppError(thrown).code !== "too-many") throw thrown;
+      return undefined;
+    }
+  }
+
+  /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */
+  #build(app: string, foundIn: readonly PlacedRegion[], coverage: Coverage, options: ResolveOptions = {}): Placement {
+    const { region, rules, view } = this.#options;
+    const { missing, expectsNoOtherRegion } = coverage;
+    const ordered = nearestFirst(foundIn, options.near ?? region, (it) => view.regions.get(it));
+    const regions = ordered.map((it) => withAtMostMachines(it, INSTANCES_MAX, rules));
+    const complete = coverage.complete && regions.every(hasAllMachineData);
+    const resultIfEmpty = complete ? "absent" : "unknown";
+    const placement = {
+      app,
+      result: regions.length > 0 ? "found" : resultIfEmpty,
+      complete,
+      regions,
+      missing,
+    } as const;
+    return withEndpoints({ placement, expectsNoOtherRegion }, options, {
+      rules,
+      places: view.regions,
+      ownRegion: region,
+    });
+  }
+}
+
+/**
+ * Reports the same missing regions as a router would. For example, a client that asks for `iad` and `fra` gets the
+ * machines in `iad`, and `fra` is missing as an unknown region.
+ */
+function selectOnlyRegion(
+  region: string,
+  { here, failure }: ReturnType<WorkerSource["ownRegionState"]>,
+  options: ResolveOptions,
+): Pick<Placement, "regions" | "missing"> {
+  const requested = options.regions ?? [region];
+  const missing = requested.filter((it) => it !== region).map((it) => ({ region: it, reason: "unknown region" }));
+  if (failure !== undefined) missing.push({ region, reason: failure });
+  if (here === undefined) return { regions: [], missing };
+
+  const isRequested = requested.includes(region);
+  if (isRequested && isRecentEnough(here, options)) return { regions: [here], missing };
+  const reason = isRequested
+    ? "its machines are older than the request allows"
+    : "has the app, but is not among the regions asked for";
+  return { regions: [], missing: [...missing, { region, reason }] };
+}
+
+/** A region that was current until the updates stopped is as old as the snapshot. The others keep their labels. */
+function lastKnownIn(snapshot: AppSnapshot, reason: string): PlacedRegion[] {
+  const nowMs = monotonicMs();
+  return snapshot.placement.regions.map((it) =>
+    it.ageMs > 0
+      ? withAddedAge(it, nowMs - snapshot.madeMs)
+      : { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason },
+  );
+}
+
+/** The regions that the router reports as missing, and for which it has no last known machines either. */
+function unreachedRegions({ regions, missing }: Placement): string[] {
+  const isListed = (region: string): boolean => regions.some((it) => it.region === region && listsMachines(it));
+  return missing.map(({ region }) => region).filter((region) => !isListed(region));
+}
+
+/** A region that is known only from the routers' index of apps comes without its machines. */
+function listsMachines({ source }: PlacedRegion): boolean {
+  return source !== "index";
+}
+
+function withOutageStatus(region: PlacedRegion, status: OutageStatus): PlacedRegion {
+  const { contact: _contact, minority: _minority, ...withoutStatus } = region;
+  return { ...withoutStatus, ...status };
+}
+
+function isRecentEnough({ ageMs }: PlacedRegion, { requireLive, maxAgeMs = Infinity }: ResolveOptions): boolean {
+  return ageMs <= (requireLive === true ? 0 : maxAgeMs);
+}
+
+function hasHealthyEndpoint({ endpoints = [] }: Placement): boolean {
+  return endpoints.some(({ health }) => health === "passing");
 }
 
 function parseOptions(query: URLSearchParams): ResolveOptions {

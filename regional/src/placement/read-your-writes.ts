@@ -40,7 +40,6 @@ export class WriteWaiter {
     const deadlineMs = systemNow().monotonicMs + Math.min(withinMs, WAIT_MS_MAX);
     this.#waiters++;
     try {
-      // `database.held` records which versions of each origin this replica has.
       while (!holds(this.#daemon.database.held.get(origin), version)) {
         if (systemNow().monotonicMs >= deadlineMs) throw notYet(origin, version);
         await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
@@ -52,7 +51,7 @@ export class WriteWaiter {
   }
 
   /**
-   * Whether the write's origin (the database that made it) is in this region. If none of its writes has arrived yet,
+   * Whether the write's origin is in this region. If none of its writes has arrived yet,
    * its node may still be a known member.
    */
   #isOurs(origin: OriginId): boolean {

@@ -1,7 +1,4 @@
-/**
- * Creates a worker's two feeds: one for routers, and one for clients that watch an app. A feed sends an app's state in
- * this region (a `part`) to its subscribers whenever the state changes.
- */
+/** Creates a worker's two feeds: one for routers, and one for clients that watch an app. */
 import type { Daemon } from "@patina/daemon";
 import { systemClock as clock } from "@patina/view-io";
 import {
@@ -41,17 +38,13 @@ export function openRouterFeed(
     source: {
       replyOf: (app) => parts.replyOf(app),
       status: () => ({
-        // This number rises when the region is restored from a backup, which makes all earlier responses obsolete.
         generation,
-        // The delay in passing changes on to the router. The replica's own age is reported in `stale_ms`.
         lag_ms: 0,
-        // The workers that were most recently drained or removed.
         excluded: availability.excluded,
         ...replicaStatus(daemon.replica, clock.monotonicMs()),
         ...(workers.hasRollCall && { witnessed: true }),
       }),
       apps: () => (parts.trackReplica().may("list-apps") ? appNames(daemon, appReader) : undefined),
-      // A token identifies a client's write. This waits until the replica has that write.
       wait: async (token, withinMs) => waiting.waitForWrite(parseToken(token), withinMs),
     },
   });
@@ -82,7 +75,6 @@ export function openWatchFeed(parts: RegionAppStates, { borrowed }: WorkerSource
     source: {
       replyOf,
       status: () => ({ generation, lag_ms: 0 }),
-      // The feed calls `hold` for a watched app. Until `release`, the app is relayed whenever the replica is stale.
       hold: (app) => borrowed.hold(app),
       release: (app) => borrowed.release(app),
     },

@@ -5,40 +5,37 @@
  *                     ▼
  *   a router ─────► source ──► view (a cache) ──► watches ──► clients that watch an app in all regions
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
- *
- * A "part" is an app's state in one region. A router (a global index server) supplies the other regions' parts over a
- * WebSocket (`link`), and this region's too while the replica is stale. Without routers, a peer does the latter.
  */
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
-import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
+import { everySeconds } from "@patina/system";
 import { addViewMetrics } from "@patina/telemetry";
 import {
   defaultViewConfig as viewConfig,
   type Feed,
   type OwnRegion,
+  type RegionPeers,
   routerLinkConfig,
   View,
   WorkerSource,
 } from "@patina/view";
+import { connectToPeer, connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import type { AppReader } from "../machines/app-reader.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
 import { OwnWrites } from "../machines/own-writes.js";
 import { PeerProbe } from "../machines/peer-probe.js";
 import { RegionAppStates } from "../machines/region-parts.js";
 import { staleMsOf } from "../machines/staleness.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
 import type { Routers } from "../routers/routers.js";
-import { watchIsolation, watchUnreachableRouters } from "./connectivity-findings.js";
 import { FollowedFile } from "./followed-file.js";
 import { ownCatalog } from "./own-catalog.js";
 import { OwnNames } from "./own-names.js";
 import { WriteWaiter } from "./read-your-writes.js";
 import { openRouterFeed, openWatchFeed } from "./region-feeds.js";
-import { regionPeers } from "./region-peers.js";
 
-export interface WorkerViewOptions {
+interface WorkerViewOptions {
   readonly daemon: Daemon;
   readonly appReader: AppReader;
   readonly workers: Workers;
@@ -50,18 +47,14 @@ export interface WorkerViewOptions {
 }
 
 export interface WorkerView {
-  /** Reads each app's state in this region from the replica. */
   readonly parts: RegionAppStates;
-  /** Lets a lookup wait until the replica has the client's own write. */
   readonly waiting: WriteWaiter;
   /** The feed to which routers subscribe. */
   readonly feed: Feed;
   /** The feed for clients that watch an app in this region. While the replica is stale, it has borrowed data. */
   readonly watchFeed: Feed;
-  /** Combines this region's machines with those of the other regions. */
   readonly source: WorkerSource;
   readonly view: View;
-  /** Streams the view's changes to the clients that watch apps across regions. */
   readonly watches: Watches;
   /** All machines of this region, for the features that list them. */
   readonly catalog: CatalogParts;
@@ -79,7 +72,6 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const parts = new RegionAppStates({ ...options, ownAddress: advertise });
   const waiting = new WriteWaiter(daemon);
   const feed = openRouterFeed(options, parts, waiting);
-  // While gossip fails, the probe tries the peers' HTTP ports, to tell a blocked gossip port from a broken network.
   const probe = new PeerProbe(daemon);
 
   // Add the other regions' apps, which come from a router.
@@ -128,9 +120,7 @@ function reportProblems(
   watchIsolation(daemon, source, probe);
 }
 
-/** Saves the other regions' machines in SQLite, so that a restarted worker can serve them even without a router. */
 function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSource, view: View): FollowedFile {
-  // The daemon flushes the file's write-ahead log on another thread.
   const restartLog = async (path: string): Promise<void> => daemon.restartWalOf(path);
   return new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
 }
@@ -141,33 +131,24 @@ function ownRegion(
   parts: RegionAppStates,
   probe: PeerProbe,
 ): OwnRegion {
-  // DNS ignores case, so `names` finds the real spellings of a lower-case name, such as `Shop` for `shop`.
   const spellingListeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, appReader, parts, (name) => spellingListeners.forEach((notify) => notify(name)));
   const writes = new OwnWrites(daemon);
   return {
     name: daemon.database.cluster.name,
     worker: daemon.database.owners.self.worker,
-
-    // `isStandalone` says that the worker is configured without routers, and knows none. `isWholeFleet` says that the
-    // worker's peers have confirmed this, so no other region exists.
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
-
-    // Whether this agent wrote the machine while its replica was stale, so that a router's data may lack the write.
     hasWritten: (app, id) => writes.wasWrittenWhileStale(app, id),
-    replyOf: (app) => parts.replyOf(app), // The app's state in the replica.
+    replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
     isSettling: () => daemon.replica.is("settling"),
     prefersOldLists: () => !daemon.replica.may("replace-old-lists"),
-
-    // A worker is "cut off" while it reaches less than half of its region. The next three facts describe such a worker.
-    hasRollCall: () => workers.hasRollCall, // The routers tell the worker which hosts are running.
-    reachesNoPeer: () => probe.reachesNone, // Not even the peers' HTTP ports respond.
+    hasRollCall: () => workers.hasRollCall,
+    reachesNoPeer: () => probe.reachesNone,
     cutOffSinceMs: () => workers.cutOffSinceMs,
-
     onChanged: (listener) => {
       // A change in the facts above can affect every app.
       workers.onCutOffChanged(() => listener(ALL_APPS));
@@ -177,9 +158,55 @@ function ownRegion(
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
           listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.
       });
-      // A change of a spelling or of an app's state is reported with the affected name.
       spellingListeners.add(listener);
       parts.onChanged(listener);
     },
   };
+}
+
+/** The delay before `unreachable-routers` is reported. It is long enough for all routers to restart. */
+const FAILING_SECONDS = 30;
+
+/** If other workers can reach the routers, only this finding shows that this worker's remote data is ageing. */
+function watchUnreachableRouters(daemon: Daemon, routers: Routers, source: WorkerSource): void {
+  const text = (): string | undefined => {
+    if (routers.isStandalone) return undefined;
+    const { failure } = source.link;
+    if (failure === undefined) return undefined;
+    return `this worker cannot reach any router, so it is serving the last known endpoints of other regions: ${failure}`;
+  };
+  daemon.watchFinding("unreachable-routers", text, FAILING_SECONDS);
+}
+
+/**
+ * A worker is isolated if it has lost most of its peers, although it can borrow current data from one of them. `probe`
+ * then tries the peers' HTTP ports, to tell a blocked gossip port from a broken network.
+ */
+function watchIsolation(daemon: Daemon, source: WorkerSource, probe: PeerProbe): void {
+  const { name } = daemon.database.cluster;
+  const isIsolated = (): boolean => daemon.replica.is("minority") && source.borrowed.canBorrow;
+  daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
+  daemon.watchFinding("isolated-worker", () => {
+    if (!isIsolated()) return undefined;
+    const hasRouters = source.link.agents().length > 0;
+    if (!hasRouters)
+      return `this worker gets no gossip from ${name}, so it takes its endpoint lists from a peer's HTTP port`;
+    return probe.reachesNone
+      ? `this worker reaches a router but no other host of ${name}, so it sends its clients to other regions where possible`
+      : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its clients stay in ${name}`;
+  });
+}
+
+/** Tells a stale worker without routers where it can borrow its region's apps. */
+function regionPeers(daemon: Daemon): RegionPeers {
+  const { name, generation } = daemon.database.cluster;
+  // Behind a closed gossip port, all peers seem dead. They are forgotten in time, and unknown after a restart.
+  let lastKnown = daemon.apisAtLastStop;
+  const apis = (): readonly string[] => {
+    const members = daemon.members();
+    if (members.length > 0) lastKnown = [...new Set(members.map(({ meta }) => meta.api))];
+    return lastKnown;
+  };
+  const isSettling = (): boolean => daemon.replica.is("settling");
+  return { apis, generation, isSettling, connect: (api, events) => connectToPeer(api, events, name) };
 }

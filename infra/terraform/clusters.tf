@@ -1,5 +1,7 @@
 # Gives each cluster its own store in the bucket, with policies that cover no other store. They are the policies that
-# `patina checkpoint policy` prints for the roles `writer` and `pruner`.
+# `patina checkpoint policy` prints for the roles `writer` and `pruner`. Give each cluster's hosts only their own writer
+# policy. To move a cluster to a new prefix, add an entry such as `iad-2 = "iad-2"`, and keep both writer policies
+# attached until the hosts have their new join bundles.
 variable "clusters" {
   description = "The key prefix of each cluster's own store, by the cluster's name. No prefix may equal or lie within another, or within `prefix`."
   type        = map(string)

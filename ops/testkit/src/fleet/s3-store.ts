@@ -7,7 +7,7 @@ export const S3_PROGRAMS = [...CEPH_PROGRAMS, "faketime"] as const;
 
 export class S3Store {
   readonly url: string;
-  /** Its objects as the server has them, to list or delete them. */
+  /** Its objects as the server has them, to list or delete them. This and `damage` use the real time, so they fail after a long `fleet.skip`. */
   readonly objects: ObjectStore;
   /** The server refuses requests that were signed at another time, so its clock follows the fleet's. */
   readonly clock: WrongClock;

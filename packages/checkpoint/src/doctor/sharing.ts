@@ -26,7 +26,7 @@ function judgeSharing(users: readonly string[], moved: readonly string[]): Omit<
   const risks: string[] = [];
   if (users.length > 1)
     risks.push(
-      `${users.join(", ")} share this store: with its credentials and key, any of their hosts, even a revoked one, can read all their data and roll them back. To give each cluster its own store, see ops/guide/operate/backups.md`,
+      `${users.join(", ")} share this store: with its credentials and key, any of their hosts, even a revoked one, can read all their data and roll them back. To give each cluster its own store, see ops/guide/operate/backups.md#a-store-for-each-cluster`,
     );
   if (moved.length > 0)
     risks.push(

@@ -21,7 +21,10 @@ const wallMs = (): number => systemNow().wallMs;
 const sections = {
   history: z
     .strictObject({
-      enabled: z.boolean().default(false).describe("Records each change of a machine's state, worker or address."),
+      enabled: z
+        .boolean()
+        .default(false)
+        .describe("Records each change of a machine's state, worker, address or weight."),
       days: z.number().positive().max(3650).default(7).describe("Deletes changes after this many days."),
       changes_max: z
         .number()

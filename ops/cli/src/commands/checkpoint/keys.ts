@@ -73,7 +73,10 @@ export function addCheckpointKeys(checkpoint: Command): void {
     .action(keygen);
   withDestructiveOptions(withCommon(checkpoint.command("rotate-key")), { onlyWith: "retire" })
     .description("add a new key to a checkpoint store and its key file, or retire the old keys")
-    .argument("[url]", "the URL of the checkpoint store (default: the fleet's store)")
+    .argument(
+      "[url]",
+      "the URL of the checkpoint store; check it carefully, because --retire removes the old key from the file even if your real store still needs it (default: the fleet's store)",
+    )
     .option("--region <region>", "rotate the key of this region's store")
     .addOption(globalOption())
     .option("--key-file <file>", "the store's key file, which receives the new key (default: the fleet's)")

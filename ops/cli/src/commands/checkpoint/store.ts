@@ -105,7 +105,7 @@ export function addCheckpointPolicy(checkpoint: Command): void {
       printJson(accessPolicy(store, flags.role, flags.principal), 2);
       if (clusters.length > 1)
         note(
-          `${clusters.join(", ")} share this store, so the policy covers all of them. To separate them, see ops/guide/operate/backups.md.`,
+          `${clusters.join(", ")} share this store, so the policy covers all of them. To separate them, see ops/guide/operate/backups.md#a-store-for-each-cluster`,
         );
     });
 }

@@ -167,7 +167,7 @@ function leaveSharedStore(dir: FleetDir, cluster: string): void {
   const { checkpoints: shared } = dir.read();
   if (shared === undefined) return;
   note(
-    `If ${cluster} has ever used ${shared}, replace that store's credentials after this move, because a copy from a host of ${cluster} still opens it. The other clusters can also read what remains there under v1/${cluster}/. ops/guide/operate/backups.md has the steps.`,
+    `If ${cluster} has ever used ${shared}, replace that store's credentials after this move, because a copy from a host of ${cluster} still opens it. The other clusters can also read what remains there under v1/${cluster}/. ops/guide/operate/backups.md#moving-one-cluster-to-its-own-store has the steps.`,
   );
   forgetAbandonedSharedStore(dir);
 }

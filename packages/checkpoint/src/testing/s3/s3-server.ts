@@ -59,7 +59,7 @@ interface RunningServer {
   readonly stop: () => Promise<void>;
 }
 
-/** Until the server stops, this process uses the server's credentials. */
+/** Until the server stops, this process uses the server's credentials, so run only one server at a time. */
 export async function attachTo(server: RunningServer): Promise<S3Server> {
   const env = await writeCredentials(server);
   const before = { ...process.env };

@@ -7,7 +7,7 @@ const SECTIONS: Readonly<Record<keyof typeof BOUNDARY, readonly [title: string, 
     "Fields of a service registration",
     "If a service registration has an unknown field, or a field marked _reported_, the registrar accepts the " +
       "service and ignores the field. The registrar names the ignored field in its log and in `patina status`. For " +
-      "limits and defaults, see [Registering services](services.md#fields-of-services-and-checks).",
+      "limits and defaults, see [Service definitions](services.md#fields-of-services-and-checks).",
   ],
   checkDefinition: [
     "Fields of a check registration",
@@ -60,6 +60,9 @@ export function consulApiPage(): string {
     "Use this page to check whether Patina supports the parts of Consul's discovery API that your clients use. It " +
       "covers the fields, parameters and headers in version 1.35 of Consul's Go client. For the supported routes " +
       "and the differences in behaviour, see [Coming from Consul](../integrate/consul.md).",
+    "Reads of keys, sessions, events, prepared queries, coordinates, configuration entries, intentions and Connect " +
+      "services find nothing. Writes to keys and sessions get status 404, as do `/v1/catalog/register` and " +
+      "`/v1/agent/members`.",
     "Each entry on this page has one of three support levels:",
     table(
       ["Support", "Meaning"],

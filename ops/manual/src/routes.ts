@@ -9,7 +9,7 @@ export function routesPage(offers: Offers): string {
     ...Object.values(routes).flatMap((route) => blocksOf(route, offers)),
   ]);
   return page("HTTP routes", "packages/contract/src/routes", [
-    "Use this page to look up the routes of Patina's HTTP API. [The HTTP API](../use/client.md#other-languages) explains how to call " +
+    "Use this page to look up the routes of Patina's HTTP API. [The client and the API](../use/client.md#other-languages) explains how to call " +
       "them, and [Errors](errors.md) lists the error codes. Each agent serves the schemas of its request and " +
       "response bodies at `/v1/openapi.json`.",
     "Each route's entry says which agents serve it, and which " +

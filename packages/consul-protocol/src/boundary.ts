@@ -28,7 +28,7 @@ export const BOUNDARY = {
     passing: carried(),
     tag: carried(),
     filter: carried("`matches`, `any` and `all` are refused"),
-    index: carried(),
+    index: carried("a blocking query wakes only when its own result changes"),
     wait: carried(),
     pretty: carried(),
     token: TOKEN,
@@ -47,7 +47,9 @@ export const BOUNDARY = {
     ...scopeEntries("parameters"),
   },
   agentParameter: {
-    "replace-existing-checks": carried("the checks inside an earlier registration are replaced even without it"),
+    "replace-existing-checks": carried(
+      "the checks inside an earlier registration are replaced even without it, but separately registered checks are kept",
+    ),
     enable: carried(),
     reason: carried(),
     note: carried(),

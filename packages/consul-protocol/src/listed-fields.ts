@@ -30,13 +30,13 @@ const COMMON = {
 /** An unsupported field matters only if its value differs from the one that Consul adds by itself. */
 export const LISTED_FIELDS: Readonly<Record<"service" | "check" | "node", Readonly<Record<string, Treatment>>>> = {
   service: {
-    ID: carried(),
+    ID: carried("a service from a file has the ID `WORKER/file/ID`"),
     Service: carried(),
     Address: carried("a service without an address gets its worker's"),
-    Port: carried(),
-    Tags: carried(),
+    Port: carried("a service without a port has no SRV record, whereas Consul returns port 0"),
+    Tags: carried("the reserved tags `patina.weight=N` and `patina.failing` are omitted"),
     Meta: carried("Patina adds the key `region`"),
-    Weights: carried("only `Passing` counts"),
+    Weights: carried("only `Passing` counts, and the catalog rounds a machine's weight to an integer of at least 1"),
     Datacenter: carried("the region"),
     ContentHash: harmless("Patina computes its own"),
     Locality: NO_LOCALITY,
@@ -53,7 +53,9 @@ export const LISTED_FIELDS: Readonly<Record<"service" | "check" | "node", Readon
   },
   check: {
     Node: carried(),
-    Status: carried("`warning` counts as passing, unless the registrar has `--only-passing`"),
+    Status: carried(
+      "`warning` counts as passing, unless the registrar has `--only-passing`; `serfHealth` is critical while the worker is down",
+    ),
     ServiceID: carried(),
     ServiceName: carried(),
     ServiceTags: carried(),
@@ -70,8 +72,10 @@ export const LISTED_FIELDS: Readonly<Record<"service" | "check" | "node", Readon
     ...COMMON,
   },
   node: {
-    Node: carried("the worker's name"),
-    Address: carried("the address that the worker's agent advertises"),
+    Node: carried("the worker's name; apart from the agent that you query, only workers with machines are listed"),
+    Address: carried(
+      "the address that the worker's agent advertises; an instance's address is used if the worker has no agent, or if a field needs an IP address and the agent advertises a name",
+    ),
     Datacenter: carried("the region"),
     ID: harmless("Patina derives its own from the region and the name"),
     Locality: NO_LOCALITY,

@@ -15,7 +15,10 @@ const NOT_MODIFIED = "304";
 
 const ABOUT =
   "Patina's API for multi-region service discovery. Responses may gain fields. The schema of an NDJSON response describes each of its lines. " +
-  "If a response is lost, retry the request only if its operation has `x-patina-repeatable`.";
+  "If a response is lost, retry the request only if its operation has `x-patina-repeatable`. " +
+  "`x-patina-right` is the permission that an operation needs. `x-patina-endless` marks a stream that stays open, " +
+  "and `x-patina-guests` marks a route that agents of the other tier may call. " +
+  "The WebSockets at `/v1/watch` and `/v1/link` are not described here.";
 
 export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
   const schemas: Json = {};

@@ -22,6 +22,12 @@ interface CompareFlags extends CommonOptions {
 /** The default for `--within`. It is several times longer than a change takes to reach either catalog. */
 const WITHIN_SECONDS = 5;
 
+const HELP = `
+Result:
+  The command exits with status 7 if there are differences, 3 if neither system has the services, 4 if one system does
+  not respond, and 1 if a credential is rejected. A difference that you accept is accepted in every datacenter, and is
+  still listed.`;
+
 export function addConsul(program: Command): void {
   const consul = program.command("consul");
   withCommon(
@@ -43,6 +49,7 @@ export function addConsul(program: Command): void {
       parseSecondsOption,
       WITHIN_SECONDS,
     )
+    .addHelpText("after", HELP)
     .action(compare);
 }
 

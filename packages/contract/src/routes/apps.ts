@@ -81,7 +81,7 @@ export const appRoutes = declare({
       tag: texts("Only machines with these tags."),
       nearest: whole("Returns only this many machines, nearest first.", 1),
       max_age: amount(
-        "Omits regions and lagging workers whose data is older than this many seconds. The result is `unknown` if no healthy machine is left.",
+        "Omits regions and lagging workers whose data is older than this many seconds. The result is `unknown` if no healthy machine is left. Use at least 2.",
       ),
     },
     headers: { "if-none-match": text("The ETag of the last list.") },

@@ -219,7 +219,11 @@ export const watchLine = named("WatchLine", () => {
   });
   return z.union([
     z.object({ snapshot, token: after.token }),
-    z.object({ region: placedRegion(), ...after }).describe("The new state of one region."),
+    z
+      .object({ region: placedRegion(), ...after })
+      .describe(
+        "The new state of one region. If the region is new, append it. A snapshot follows if that gives the wrong order.",
+      ),
     z.object({ gone: z.string(), ...after }).describe("This region no longer has the app."),
     z.object({ lagged: z.int() }).describe("The number of changes that the client has missed. A snapshot follows."),
     z.object({ reset: z.string() }).describe("`from` is unknown here. A snapshot follows."),

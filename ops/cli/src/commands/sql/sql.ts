@@ -35,7 +35,10 @@ export function addSql(program: Command): void {
   withCommon(program.command("query").argument("[sql]", SQL_HELP))
     .option("--region <region>", "query this region")
     .option("--app <app>", "query the regions that have this app")
-    .option("--all", "query every region (the default)")
+    .option(
+      "--all",
+      "query every region (the default); if their schemas differ, name the columns instead of using *, or a region may be reported as missing",
+    )
     .option("--global", "query the global tier")
     .option("-p, --param <value>", "the value for a ? placeholder (repeatable)", collect)
     .action(query);

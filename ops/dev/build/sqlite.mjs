@@ -3,6 +3,9 @@
  * it outlasts installs and where packages/sqlite finds it. The file's name records its level of optimisation, quick or full.
  *
  * Leaving out SQLite's unused modules would shorten the compile, but stored schemas may call their functions.
+ *
+ * On hosts with a glibc older than 2.34, avoid Node.js 24.19: better-sqlite3 12 is reported to abort when it is built
+ * for that version (nodejs/node#65446).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";

@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { prepareSqlite } from "../build/sqlite.mjs";
 import { out, run } from "./run.mjs";
 
-/** From the oldest supported release to the newest. */
+/**
+ * From the oldest supported release to the newest. The AWS SDK is pinned to a version that supports Node.js 20. Versions
+ * published after the first week of January 2027 require Node.js 22, so taking their fixes means dropping Node.js 20.
+ */
 export const NODES = ["20.19.0", "22", "24", "26"];
 /**
  * The Node.js in the Debian package and the archives. After a security release of Node.js:

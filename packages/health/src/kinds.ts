@@ -2,7 +2,8 @@
  * The catalogue of all kinds of finding (health warning), each with its severity, title, remedy, runbook and impact on
  * traffic. `patina status`, the dashboard and the metrics all take these from here. There are three severities:
  *
- *   problem   Traffic or data is affected. `status` fails, and the dashboard is red.
+ *   problem   A fault in Patina, its hosts or its store puts lookups or data at risk. `status` fails, and the
+ *             dashboard is red.
  *   warning   Apps are unhealthy, or the fault will matter at the next restart or failure.
  *   note      An operator did this on purpose but could forget it, an app is partly failing, or information is missing.
  */
@@ -77,7 +78,7 @@ const ALERTED = {
                            "Lookups may not find any app in this region"],
   "unfinished-moves":     ["problem", "has unfinished moves", "Finish them with `patina move --settle`", "guide/use/client.md#open-moves",
                            "The machines that were being moved may receive no traffic"],
-  "partial-catalog":      ["problem", "is missing a region in its catalog", "Check that the missing region's agents are running", "guide/operate/monitoring.md#prometheus-and-grafana",
+  "partial-catalog":      ["problem", "is missing a region in its catalog", "Check that the missing region's agents are running", "guide/operate/monitoring.md#scraping-your-apps",
                            "Prometheus and Consul clients may not see that region's machines"],
   "oversized-apps":       ["problem", "has apps that exceed the size limits", "Delete old rows of those apps", "guide/use/lookups.md#large-apps",
                            "The endpoint lists of those apps are incomplete"],
@@ -126,13 +127,13 @@ const ALERTED = {
   "unfinished-shutdown":  ["problem", "is still running after draining for a shutdown", RESUME, "guide/operate/hosts.md#rebooting-a-host", WORKER],
   "hidden-machines":      ["problem", "is hiding the machines of unreachable workers", WORKERS, "guide/operate/hosts.md#removing-a-host", MACHINES],
   "abandoned-rows":       ["warning", "has rows of workers that no longer exist", WORKERS, "guide/operate/hosts.md#removing-a-host", MACHINES],
-  "wrong-clock":          ["problem", "has a wrong clock", CLOCK, "guide/reference/guarantees.md",
+  "wrong-clock":          ["problem", "has a wrong clock", CLOCK, "guide/reference/guarantees.md#members",
                            "Traffic is usually not affected, but this host's writes may be delayed or rejected"],
   "future-stamps":        ["problem", "has writes with future timestamps", CLOCK, "guide/operate/backups.md#timestamps-in-the-future",
                            "Other agents hold back those writes, so their endpoint lists may be outdated"],
   "shut-out":             ["problem", "is locked out of its cluster", "Stop the host, or give it a new certificate", "guide/operate/keys.md#revoking-a-credential",
                            "This agent's data is outdated, and its machines may receive no traffic"],
-  "unconfirmed-clock":    ["warning", "has a clock that has jumped", CLOCK, "guide/reference/guarantees.md", NONE],
+  "unconfirmed-clock":    ["warning", "has a clock that has jumped", CLOCK, "guide/reference/guarantees.md#members", NONE],
   "overloaded-host":      ["warning", "is overloaded", "Give the agent more CPU time", "guide/operate/sizing.md#hosts",
                            "Traffic takes longer to move away from a failed worker"],
   drained:                ["note",    "is drained", "See what is drained with `patina workers list CLUSTER`", "guide/operate/hosts.md#rebooting-a-host",

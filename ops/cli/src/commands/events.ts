@@ -24,6 +24,19 @@ interface Flags extends CommonOptions {
 }
 
 const SHOWN = 50;
+const HELP = `
+Actions:
+  Restores      restore, rollback, rebuild, readmit, recover
+  Rows          undo, import, replay, dismiss, discard, rewrite, claim, delete, abandon, release
+  Schemas       schema, drop
+  Traffic       drain, resume, shutdown, boot, switch
+  Hosts         remove, evict, adopt, auto-remove
+  Regions       transfer, split, forget, retire, withdraw
+  Credentials   issue, extend, revoke, enrol, rotate
+  Stores        prune, rotate-key, move-store
+
+A caller's repeated rewrites, claims or deletions at one agent share an event for a minute, or for ten minutes if they
+come from one command.`;
 
 export function addEvents(program: Command): void {
   withCommon(program.command("events"))
@@ -32,6 +45,7 @@ export function addEvents(program: Command): void {
     .option("--since <time>", `show events since ${TIME_HELP}`, parseTimeForApi)
     .option("--action <action>", "show only this action, such as rollback, drain, revoke or delete")
     .option("--limit <count>", "the maximum number of events to show", limitUpTo(EVENTS_PAGE.max), SHOWN)
+    .addHelpText("after", HELP)
     .action(events);
 }
 

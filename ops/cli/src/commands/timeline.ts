@@ -26,6 +26,10 @@ interface Flags extends CommonOptions {
 }
 
 const KINDS = { operation: "operations", region: "regions' outages", worker: "workers' outages", app: "apps' changes" };
+const HELP = `
+Outages share one entry if they repeat within ten minutes, or if more than three happen at once. When there are many
+outages, a recovery may be dated 30 seconds late. During a network partition, both sides may record an outage. A region
+records none while its agent with the lowest id cannot write.`;
 
 export function addTimeline(program: Command): void {
   withCommon(program.command("timeline"))
@@ -37,6 +41,7 @@ export function addTimeline(program: Command): void {
       limitUpTo(TIMELINE_PAGE.max),
       TIMELINE_PAGE.usual,
     )
+    .addHelpText("after", HELP)
     .action(timeline);
 }
 

@@ -87,7 +87,11 @@ function addAppList(apps: Command): void {
       ).choices(HEALTH_FILTERS),
     )
     .option("--limit <count>", "the maximum number of apps to show", "50")
-    .option("--after <app>", "continue the list after this app", "")
+    .option(
+      "--after <app>",
+      "continue the list after this app; with -o json and without --health, the list is sorted by name",
+      "",
+    )
     .addOption(
       new Option("--group <group>", "with --after: the part of the list in which the previous page ended").choices(
         HEALTH_GROUPS,

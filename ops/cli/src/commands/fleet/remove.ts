@@ -80,7 +80,7 @@ export async function removeFromDirectory(
   const wasLastRouter = cluster === GLOBAL_CLUSTER && routersBefore.length === 1;
   if (wasLastRouter && planBefore.regions.length === 1)
     note(
-      "The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/regions.md#one-region-without-routers describes.",
+      "The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/regions.md#returning-to-a-standalone-fleet describes.",
     );
   if (host.signer !== true) return;
   if (!otherHosts.some((it) => it.cluster === cluster && it.signer === true))

@@ -36,11 +36,11 @@ type Explanation = GivenAnswer<typeof API.explain>;
 export async function explainApp(parts: ExplainParts, app: string): Promise<Explanation> {
   const { memoryIndex, routerDriver } = parts;
   const regionNames = [...memoryIndex.regions.keys()].sort().slice(0, REGIONS_MAX);
-  const [lookup, regions] = await Promise.all([
+  const [{ placement }, regions] = await Promise.all([
     routerDriver.resolve(app, {}),
     Promise.all(regionNames.map((region) => explainRegion(parts, app, region))),
   ]);
-  const verdict = { result: lookup.result, complete: lookup.complete, missing: lookup.missing };
+  const verdict = { result: placement.result, complete: placement.complete, missing: placement.missing };
   return { app, verdict, router: explainRouter(parts, app), regions };
 }
 

@@ -11,7 +11,7 @@
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Placement, ResolveOptions } from "@patina/placement";
-import type { CachedPlacement } from "@patina/router";
+import type { Resolved } from "@patina/router";
 import { monotonicMs } from "@patina/system";
 import type { AgentMetrics } from "@patina/telemetry";
 import { parseResolveOptions, PLACEMENT_STATUS } from "@patina/view-io";
@@ -27,15 +27,14 @@ const REVALIDATED_SIZE_FACTOR = 3;
 
 /** A cached response that is served without asking the regions. */
 interface MaxAgeEntry {
-  /** Returns the age of each region's data, or undefined once the app has changed or the data is too old. */
-  readonly agesAt: CachedPlacement["agesAt"];
+  readonly agesAt: NonNullable<Resolved["agesAt"]>;
   readonly text: PlacementJsonTemplate;
 }
 
 /** A cached response that is served only after the regions have confirmed that nothing has changed. */
 interface RevalidatedEntry {
   readonly options: ResolveOptions;
-  readonly placement: Placement;
+  readonly resolved: Resolved;
   readonly answer: DirectAnswer;
 }
 
@@ -60,36 +59,29 @@ export function addPlacementRoute(
     const name = c.req.param("app");
     const options = parseResolveOptions((it) => c.req.query(it));
     const { pathname, search } = new URL(c.req.url);
-    const cachedPlacement =
-      options.maxAgeMs === undefined ? undefined : routerDriver.router.resolver.fromCache(name, options);
-    if (cachedPlacement !== undefined) {
-      byUrl.set(pathname + search, {
-        agesAt: cachedPlacement.agesAt,
-        text: new PlacementJsonTemplate(cachedPlacement.placement),
-      });
-      routerDriver.recordLookupResult("found");
-      return cachedPlacement.placement;
-    }
-    const placement = await routerDriver.resolve(name, options);
+    const resolved = await routerDriver.resolve(name, options);
+    const { placement, agesAt } = resolved;
     // A URL with `wait` refers to one particular write, so it will not be requested again.
     const canRevalidate = options.maxAgeMs === undefined && options.wait === undefined;
-    if (canRevalidate && isWorthKeeping(placement))
-      byUrl.set(pathname + search, { options, placement, answer: serialize(placement) });
+    if (agesAt !== undefined) byUrl.set(pathname + search, { agesAt, text: new PlacementJsonTemplate(placement) });
+    else if (canRevalidate && isWorthKeeping(placement))
+      byUrl.set(pathname + search, { options, resolved, answer: serialize(placement) });
     c.status(PLACEMENT_STATUS[placement.result]);
     return placement;
   });
 
-  const revalidate = (url: string, { options, placement: earlier, answer }: RevalidatedEntry, send: Send): void => {
+  const revalidate = (url: string, { options, resolved: earlier, answer }: RevalidatedEntry, send: Send): void => {
     const beganMs = monotonicMs();
-    const done = (placement: Placement): void => {
+    const done = (resolved: Resolved): void => {
+      const { placement } = resolved;
       // If nothing has changed, the resolver returns the earlier object itself.
-      const sent = placement === earlier ? answer : serialize(placement);
+      const sent = placement === earlier.placement ? answer : serialize(placement);
       if (!isWorthKeeping(placement)) byUrl.delete(url);
-      else if (placement !== earlier) byUrl.set(url, { options, placement, answer: sent });
+      else if (placement !== earlier.placement) byUrl.set(url, { options, resolved, answer: sent });
       onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
       send(sent);
     };
-    routerDriver.resolveWithCallback(earlier.app, options, done, earlier);
+    routerDriver.resolveWithCallback(earlier.placement.app, options, done, earlier);
   };
   // The direct route returns a response, a function that sends one later, or undefined to use the normal route.
   return (url) => {

@@ -1,10 +1,6 @@
 /**
- * To look up the app `web`, a router finds its regions in the global index, and asks those regions for its instances.
- * The result is a `Placement`. `Router` has that logic but does no I/O, so this class gives it the real clock and real
- * sockets, and records the results in the metrics.
- *
- * If the index lists `web` in `iad`, but `iad` says that it has no such app, the lookup also yields a "correction".
- * This class passes that to `onWrongRow`, so that `iad` can be asked to repair the index.
+ * Gives the `Router` the real clock and real sockets, and records its results in the metrics. If a region denies an app
+ * that the index lists for it, `onWrongRow` has the region repair the index.
  */
 import type { Correction, Placement, ResolveOptions, RouterConfig, Switches } from "@patina/placement";
 import { type Resolved, type Router, type RouterMap, startRouter } from "@patina/router";
@@ -44,22 +40,20 @@ export class RouterDriver {
     });
   }
 
-  /** Resolves an app by asking its regions. The promise may reject with `too-many`. */
-  async resolve(app: string, options: ResolveOptions): Promise<Placement> {
+  /** The promise may reject with `too-many`. */
+  async resolve(app: string, options: ResolveOptions): Promise<Resolved> {
     return new Promise((resolve) => this.resolveWithCallback(app, options, resolve));
   }
 
-  /** If the result equals an `earlier` result, `done` receives that same object. */
   resolveWithCallback(
     app: string,
     options: ResolveOptions,
-    done: (placement: Placement) => void,
-    earlier?: Placement,
+    done: (resolved: Resolved) => void,
+    earlier?: Resolved,
   ): void {
-    const report = ({ placement, corrections }: Resolved): void => {
-      for (const correction of corrections) this.#reportWrongRow(correction);
-      this.recordLookupResult(placement.result);
-      done(placement);
+    const report = (resolved: Resolved): void => {
+      this.recordLookupResult(resolved.placement.result);
+      done(resolved);
     };
     this.router.resolver.resolve(app, options, report, earlier);
   }

@@ -2,15 +2,15 @@
  * Turns an app's placement into the endpoint list for one client, the "caller". `/endpoints`, `/placement`, watches,
  * DNS and xDS all use `callerList`, so they give a client the same machines.
  */
-import { hash32, type Now } from "@patina/base";
+import { hash32 } from "@patina/base";
 import { type Endpoint, WEIGHTS } from "@patina/endpoints";
 import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.js";
 import { listRegions } from "./caller-regions.js";
 import { evaluateHealth } from "./candidates.js";
 import { judgeList } from "./list-verdict.js";
 import type { Plan } from "./lookup-plan.js";
-import { isUnchanged, mergeRegions } from "./merge.js";
-import type { Placement, RegionAnswer } from "./placement.js";
+import { isUnchanged } from "./merge.js";
+import type { Placement } from "./placement.js";
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
   /** Undefined if the result is `unknown`, since an empty list means that no machine runs. */
@@ -97,14 +97,10 @@ export function withEndpoints(
 }
 
 /**
- * Builds a placement and its endpoint list from the `answers` of the regions that a router has asked. `plan` lists
- * those regions, and determines the order of the endpoints.
- *
- * `earlier` is the previous result for the same request. If nothing has changed, `earlier` itself is returned, so that
- * data derived from that object can be reused.
+ * Adds the endpoint list to a router's placement. `earlier` is the previous response to the same request. If nothing has
+ * changed, `earlier` itself is returned, so that data derived from that object can be reused.
  */
-export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now, earlier?: Placement): Placement {
-  const placement = mergeRegions(plan, answers, now);
+export function placementResponse(plan: Plan, placement: Placement, earlier?: Placement): Placement {
   if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;
   return withEndpoints(
     { placement, hasPartialMap: !plan.complete },

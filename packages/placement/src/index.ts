@@ -12,7 +12,7 @@ export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./
 export type { PlannedRequest, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
 export { isMapMissingAppsOf, planResolve } from "./plan.js";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";
-export { type CallerList, callerList, machineShares, mergeAnswers, withEndpoints } from "./caller-list.js";
+export { type CallerList, callerList, machineShares, placementResponse, withEndpoints } from "./caller-list.js";
 export type { KnownApp, EndpointSelection, TooOld, Viewpoint } from "./caller-question.js";
 export { Publishers } from "./publishers.js";
 export { type Feature, FEATURES, NOTHING_OFF, whySwitchedOff, type Switches, SWITCHES_MAX } from "./switches.js";

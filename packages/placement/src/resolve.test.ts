@@ -4,8 +4,8 @@ import { describe, expect, test } from "vitest";
 import { defaultRouterConfig, testRouterConfig } from "./config.js";
 import { Fib, type PlacementClass } from "./fib.js";
 import type { RegionState } from "./grade.js";
-import { mergeAnswers } from "./caller-list.js";
-import { correctionsOf } from "./merge.js";
+import { placementResponse } from "./caller-list.js";
+import { correctionsOf, mergeRegions } from "./merge.js";
 import type { Placement, RegionAnswer } from "./placement.js";
 import type { Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { planResolve } from "./plan.js";
@@ -45,6 +45,10 @@ const here = (region: string, generation = 1): RegionAnswer => {
 };
 const notHere = (region: string, generation = 1): RegionAnswer => ({ region, outcome: "not-here", generation });
 const unreachable = (region: string): RegionAnswer => ({ region, outcome: "unreachable", reason: "timed out" });
+
+function mergeAnswers(made: Plan, answers: readonly RegionAnswer[], now: typeof NOW, earlier?: Placement): Placement {
+  return placementResponse(made, mergeRegions(made, answers, now), earlier);
+}
 
 test("an earlier placement is given again only while it is complete, and nothing has changed", () => {
   const world: World = { regions: { a: "fresh", b: "fresh" }, routes: { a: "serving", b: "serving" } };

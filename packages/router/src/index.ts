@@ -24,5 +24,5 @@ export { MemoryIndex } from "./memory-index/memory-index.js";
 export { suspectsIn } from "./memory-index/row-state.js";
 export { Quarantine, type QuarantinedRow } from "./memory-index/quarantine.js";
 export { RegionLinks, type RouterMap } from "./lookups/region-links.js";
-export type { CachedPlacement, Resolved } from "./lookups/resolver.js";
+export type { Resolved } from "./lookups/resolver.js";
 export { type Router, startRouter } from "./lookups/router.js";

@@ -33,15 +33,11 @@ export { applyPatch, patchOf } from "./wire/patch.js";
 export { connectLocally } from "./link/local-channel.js";
 export { regionAgeFunction, withAddedAge } from "./sources/ages.js";
 export {
-  delaysOf,
   flagIncompleteRows,
-  lastKnownExpiryMs,
-  liveAnswer,
+  machinesIn,
   type RegionLink,
   rowsAwaitedUntilMs,
   sizeOfRegionPart,
-  unreachableAnswer,
-  whyOutdatedByRestore,
 } from "./sources/region-answers.js";
 export type { RegionPeers } from "./worker/borrowing-link.js";
 export type { OwnRegion } from "./worker/own-region.js";

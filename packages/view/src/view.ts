@@ -7,9 +7,9 @@
  * - `endpoints`: the endpoints in all regions.
  * - `rows`: every column, in all regions.
  *
- * Any call that subscribes to an app can throw `too-many`, or `bad-request` for an invalid name.
+ * Most calls that subscribe to an app can throw `too-many`, or `bad-request` for an invalid name.
  */
-import { AppError } from "@patina/base";
+import { AppError, appNameProblem, asAppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import type { Location } from "@patina/placement";
 import { Entries, type ViewOptions } from "./entries.js";
@@ -44,6 +44,16 @@ export class View {
     // reports, so the app is read again with all regions.
     if (need === "own" && hasMovingMachine(snapshot)) return this.subscribeAndRead(app, "endpoints");
     return snapshot;
+  }
+
+  /** Like `subscribeAndRead`, but returns undefined if the name is invalid or the view is full. */
+  subscribeIfPossible(app: string, need: DetailLevel = "rows"): AppSnapshot | undefined {
+    try {
+      return appNameProblem(app) === undefined ? this.subscribeAndRead(app, need) : undefined;
+    } catch (thrown) {
+      if (asAppError(thrown).code !== "too-many") throw thrown;
+      return undefined;
+    }
   }
 
   /**

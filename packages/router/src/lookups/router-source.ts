@@ -1,58 +1,125 @@
 /**
- * Supplies the data for a router's in-memory cache of apps (its view). The router's index says only that `shop` is in
- * iad and fra, so the router subscribes to `shop` over its connections (links) to those regions.
- *
- * The view calls `setSubscription` when clients start or stop using an app, and `compose` to get the app's machines.
- * It calls `compose` again after `onChanged` has reported the app.
+ * Supplies the data for a router's view. If the index lists `shop` in iad and fra, this subscribes to `shop` in both
+ * regions, and runs a `Lookup` on what they have sent so far. It never waits: if fra has not responded yet, the result
+ * is pending, and is built again when fra responds.
  */
-import { type Plan, planResolve, type ResolveOptions, type RouterConfig, type Switches } from "@patina/placement";
-import type { DetailLevel, SnapshotData, ViewSource } from "@patina/view";
-import { AppInvalidator } from "./app-invalidator.js";
-import { FallbackRegions } from "./fallback-regions.js";
+import { must } from "@patina/base";
+import {
+  needsFallback,
+  type Plan,
+  type PlannedRequest,
+  planResolve,
+  relatedNames,
+  type ResolveOptions,
+  type RouterConfig,
+  type Switches,
+} from "@patina/placement";
+import {
+  type DetailLevel,
+  regionAgeFunction,
+  rowsAwaitedUntilMs,
+  snapshotAgeFunction,
+  type SnapshotData,
+  type ViewConfig,
+  type ViewSource,
+} from "@patina/view";
+import { cachedReport, Lookup, type LookupOptions } from "./lookup.js";
 import type { RegionLinks } from "./region-links.js";
 import { RegionalSubscriptions } from "./regional-subscriptions.js";
-import { RouterComposer, type RouterComposerOptions } from "./router-composer.js";
 
-export interface RouterSourceOptions extends RouterComposerOptions {
+interface RouterSourceOptions extends LookupOptions {
+  readonly viewConfig: ViewConfig;
   /** What an operator has turned off. */
   readonly switches: () => Switches;
 }
 
+/**
+ * How soon a result expires if its plan has skipped a region, for lack of an address or because there were too many
+ * regions. If the address arrives later, the app does not change, so only this expiry causes a new plan.
+ */
+const UNASKED_AGAIN_MS = 1000;
+
 export class RouterSource implements ViewSource {
   readonly #options: RouterSourceOptions;
   readonly #subscriptions: RegionalSubscriptions;
-  /** Tracks the apps that are also looked for in regions that the index does not list. */
-  readonly #fallback = new FallbackRegions();
-  /** Combines the regions' replies into one result for an app. */
-  readonly #composer: RouterComposer;
-  /** Tells the `onChanged` listeners when an app's result is outdated. */
-  readonly #invalidator: AppInvalidator;
+  readonly #listeners = new Set<(app: string) => void>();
+  /** The apps without a healthy machine. Only they are affected when the fallback regions change. */
+  readonly #unhealthyApps = new Set<string>();
+  /** The regions whose heartbeats were overdue at the last check, such as `fra,syd`. */
+  #overdueRegionsText = "";
 
   constructor(options: RouterSourceOptions) {
     this.#options = options;
     this.#subscriptions = new RegionalSubscriptions(options.links);
-    this.#composer = new RouterComposer(options, this.#subscriptions, this.#fallback);
-    this.#invalidator = new AppInvalidator(options.links, this.#subscriptions, this.#fallback);
+    options.links.onChanged((app) => {
+      if (app === undefined) this.#onIndexFreshnessChanged();
+    });
   }
 
-  /** Sets whether clients need the app's whole `rows` or only its endpoints. Undefined unsubscribes from the app. */
   setSubscription(app: string, need: DetailLevel | undefined): void {
     const subscriptions = this.#subscriptions;
     if (need === "rows") subscriptions.needingRows.add(app);
     else subscriptions.needingRows.delete(app);
     if (need === undefined) {
       subscriptions.unsubscribe(app);
-      this.#fallback.forget(app);
+      this.#unhealthyApps.delete(app);
     } else {
       // Repeat the existing subscriptions, so that the regions send the columns that are now needed.
       subscriptions.subscribeOnlyIn(app, subscriptions.regions(app));
     }
   }
 
-  /** Subscribes to the app in the regions where it may run, and combines what they have sent so far. */
   compose(app: string, need: DetailLevel): SnapshotData {
-    const plan = this.plan(app, {}, { instancesMax: this.#options.viewConfig.appMachinesMax });
-    return this.#composer.compose(app, need, plan);
+    const { clock, viewConfig } = this.#options;
+    const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
+    const lookup = new Lookup(plan, need, this.#options);
+    // A link's delay changes with every ping, so it is computed whenever the snapshot is served.
+    const linkAges: SnapshotData["ageMs"][] = [];
+    let expiresAtMs = plan.unasked.length > 0 ? plan.plannedMs + UNASKED_AGAIN_MS : Infinity;
+    for (let round = lookup.nextRound(); round.length > 0; round = lookup.nextRound())
+      for (const ask of round)
+        expiresAtMs = Math.min(expiresAtMs, this.#subscribeAndReport(lookup, ask, need, linkAges));
+
+    if (needsFallback(plan, lookup.answers)) this.#unhealthyApps.add(app);
+    else this.#unhealthyApps.delete(app);
+    const regions = lookup.asked.map(({ region }) => region);
+    this.#subscriptions.subscribeOnlyIn(app, regions);
+    const placement = lookup.finish();
+    return {
+      placement,
+      isPending: lookup.isPending,
+      hasPartialMap: !plan.complete,
+      names: this.#index.fib.names.spellingsOf(app),
+      expiresAtMs: Math.min(expiresAtMs, lookup.expiresAtMs),
+      ageMs: snapshotAgeFunction(placement.regions, clock.monotonicMs(), linkAges),
+    };
+  }
+
+  /** Adds the region's report and returns Infinity, or returns the time until which the region's state is awaited. */
+  #subscribeAndReport(
+    lookup: Lookup,
+    ask: PlannedRequest,
+    need: DetailLevel,
+    linkAges: SnapshotData["ageMs"][],
+  ): number {
+    const { clock, links, viewConfig } = this.#options;
+    const { app } = lookup.plan;
+    const link = links.getOrOpen(ask.region);
+    // All clients of the app share one subscription, so it has whole rows if any client needs them.
+    link.subscribe(app, this.#subscriptions.needingRows.has(app));
+    const entry = must(link.mirror.get(app), "a subscribed app");
+    const nowMs = clock.monotonicMs();
+    const report = cachedReport(ask, link, entry, nowMs);
+
+    let awaitedUntilMs = -Infinity;
+    if (link.isAwaited(entry)) awaitedUntilMs = entry.atMs + viewConfig.firstReplyMs;
+    else if (need === "rows" && report.part !== undefined)
+      awaitedUntilMs = rowsAwaitedUntilMs(entry, viewConfig.firstReplyMs);
+    if (nowMs < awaitedUntilMs) return awaitedUntilMs;
+
+    lookup.add(ask, report);
+    if (report.part !== undefined) linkAges.push(regionAgeFunction(link.mirror, entry, ask.region));
+    return Infinity;
   }
 
   /** Decides from the index which regions to ask about the app. */
@@ -70,17 +137,18 @@ export class RouterSource implements ViewSource {
   }
 
   onChanged(listener: (app: string | undefined) => void): void {
-    this.#invalidator.addListener(listener);
+    this.#listeners.add(listener);
+    this.#options.links.onChanged(listener);
   }
 
   onIndexEntriesChanged(app: string): void {
     // If a subscribed app has spread to syd, subscribe to it in syd now, before a client asks.
     if (this.#subscriptions.has(app)) {
-      const regions = this.#indexEntriesOf(app).map(({ region }) => region);
+      const regions = this.#index.fib.lookup(app).map(({ region }) => region);
       this.#subscriptions.subscribeOnlyIn(app, regions);
     }
     // A change to `Api.shop` also affects DNS lookups of the related names `api.shop` and `shop`.
-    this.#invalidator.invalidateWithRelatedNames(app);
+    this.#invalidate([app, ...relatedNames(app)]);
   }
 
   /**
@@ -96,19 +164,16 @@ export class RouterSource implements ViewSource {
   }
 
   isKnown(app: string): boolean {
-    return this.#indexEntriesOf(app).length > 0;
+    return this.#index.fib.lookup(app).length > 0;
   }
 
-  /**
-   * Whether the cache has the app's machines from an unreachable region. If dropped, they could not be fetched again.
-   */
   isIrreplaceable(app: string): boolean {
     const { clock, config, links } = this.#options;
     const nowMs = clock.monotonicMs();
     return this.#subscriptions.regions(app).some((region) => {
       const link = links.find(region);
-      const cached = link?.mirror.get(app); // A link's mirror holds the last state that the region sent.
-      if (link?.failure === undefined) return false; // Only regions whose link has failed count.
+      const cached = link?.mirror.get(app);
+      if (link?.failure === undefined) return false;
       if (!cached?.part?.class) return false; // A state without a `class` means that the region did not run the app.
       // An unreachable region's machines stay listed for `silentKeepMs`.
       const isStillUsable = link.mirror.ageMs(cached, nowMs) <= config.silentKeepMs;
@@ -116,7 +181,6 @@ export class RouterSource implements ViewSource {
     });
   }
 
-  /** The number of cached machines. */
   get machines(): number {
     return [...this.#options.links.all().values()].reduce((sum, { mirror }) => sum + mirror.machines, 0);
   }
@@ -137,9 +201,18 @@ export class RouterSource implements ViewSource {
     return this.#options.links.index;
   }
 
-  /** One entry for each region that the index lists for the app. */
-  #indexEntriesOf(app: string) {
-    const { fib: entriesByApp } = this.#index;
-    return entriesByApp.lookup(app);
+  /**
+   * A region with an overdue heartbeat is asked about every app. Weaker evidence, such as a lagging replica, affects only
+   * the unhealthy apps. In a large fleet, it changes too often to rebuild all apps.
+   */
+  #onIndexFreshnessChanged(): void {
+    const overdue = this.#options.links.unheard.overdue.join();
+    const apps = overdue === this.#overdueRegionsText ? this.#unhealthyApps : this.#subscriptions.apps();
+    this.#overdueRegionsText = overdue;
+    this.#invalidate([...apps]);
+  }
+
+  #invalidate(apps: readonly string[]): void {
+    for (const app of apps) for (const listener of this.#listeners) listener(app);
   }
 }

@@ -2,6 +2,7 @@
 import { must } from "@patina/base";
 import { defaultLinkConfig, type View } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
+import type { Resolved } from "../lookups/resolver.js";
 import type { Router } from "../lookups/router.js";
 import { idsOf, listed, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
 
@@ -183,8 +184,12 @@ test("a write that never arrives leaves the answer unknown, and the link working
 
 test("a placement from the view is given again until it changes, or is too old", async () => {
   await fleet.clock.run(1000);
-  const recall = () => must(router.resolver.fromCache("web", { maxAgeMs: 500 }), "a placement");
-  const agesOf = ({ agesAt }: ReturnType<typeof recall>) => agesAt(fleet.clock.monotonicMs());
+  const recall = () => {
+    const results: Resolved[] = [];
+    router.resolver.resolve("web", { maxAgeMs: 500 }, (resolved) => results.push(resolved));
+    return must(results[0]?.agesAt, "a cached placement");
+  };
+  const agesOf = (agesAt: ReturnType<typeof recall>) => agesAt(fleet.clock.monotonicMs());
   const first = recall();
   await fleet.clock.run(5000);
   expect(agesOf(first)).toEqual([expect.any(Number)]);

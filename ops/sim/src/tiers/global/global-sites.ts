@@ -35,7 +35,10 @@ export class GlobalSites {
         regions: world.regions.map(({ name }) => name),
         now: () => world.now(undefined),
         onTaken: (states, isOwn) => this.#onTaken(index, states, isOwn),
-        onCorrection: ({ region, app }) => this.doubt(index, region, app),
+        onCorrection: ({ region, app }) => {
+          world.findings.tookPath("a route was denied by its region");
+          this.doubt(index, region, app);
+        },
         process: (isRunning) => ({
           clock: processClock(world, isRunning),
           connect: this.#connectFrom(index, isRunning),

@@ -4,7 +4,6 @@
  */
 import { must, type Rng } from "@patina/base";
 import type { Placement } from "@patina/placement";
-import type { Resolved } from "@patina/router";
 import { type GlobalAgent, placementText } from "../global/global-agent.js";
 import type { MachineState } from "../region/detail.js";
 import type { RegionSite } from "../region/region-site.js";
@@ -97,9 +96,9 @@ export class TierClients {
     const routes = new Set(agent.memoryIndex?.fib.lookup(app).map(({ region }) => region));
     const known = maxAgeMs === undefined ? settled.filter((region) => routes.has(region)) : [];
     this.#noteFallback(agent, app);
-    router.resolver.resolve(app, maxAgeMs === undefined ? {} : { maxAgeMs }, (resolved) => {
-      this.#judge(agent, resolved, { settled, known });
-      onPlaced?.(resolved.placement);
+    router.resolver.resolve(app, maxAgeMs === undefined ? {} : { maxAgeMs }, ({ placement }) => {
+      this.#judge(agent, placement, { settled, known });
+      onPlaced?.(placement);
     });
   }
 
@@ -115,10 +114,10 @@ export class TierClients {
   /** Checks rules T5 and T6. */
   #judge(
     agent: GlobalAgent,
-    { placement, corrections }: Resolved,
+    placement: Placement,
     before: { readonly settled: readonly string[]; readonly known: readonly string[] },
   ): void {
-    const { truth, findings, globals } = this.#world;
+    const { truth, findings } = this.#world;
     const { app, result, regions, endpoints = [] } = placement;
     if (app === MOVED_APP && endpoints.length > 1) {
       findings.violated("T11", `router ${agent.index} lists ${app} in ${endpoints.map((it) => it.region).join(", ")}`);
@@ -135,13 +134,11 @@ export class TierClients {
     if (regions.some(({ source, ageMs, grade }) => !(ageMs >= 0) || (source === "index" && grade === "live"))) {
       findings.violated("T6", `router ${agent.index} does not say how old its answer for ${app} is`);
     }
-    for (const { region } of corrections) globals.doubt(agent.index, region, app);
-    this.#notePaths(placement, corrections.length > 0);
+    this.#notePaths(placement);
   }
 
-  #notePaths({ result, regions }: Placement, isCorrected: boolean): void {
+  #notePaths({ result, regions }: Placement): void {
     const { findings, globals } = this.#world;
-    if (isCorrected) findings.tookPath("a route was denied by its region");
     if (result === "absent") findings.tookPath("an app was absent");
     if (result === "unknown") findings.tookPath("nobody could say where an app is");
     const sources = new Set(regions.map(({ source }) => source));

@@ -6,8 +6,9 @@
 export { defaultRouterConfig, REGION_NAME, type RouterConfig } from "./config.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
 export { gradeOf, gradesOf, type RegionState } from "./grade.js";
-export { correctionsOf, hasAllMachineData, mergeRegions, needsFallback, withAtMostMachines } from "./merge.js";
+export { correctionsOf, mergeRegions, needsFallback, withAtMostMachines } from "./merge.js";
 export type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
+export { asLastKnown, listsMachines, placementOf, UNKNOWN_REGION, UNWANTED_REGION } from "./placement.js";
 export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./near.js";
 export type { PlannedRequest, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
 export { isMapMissingAppsOf, planResolve } from "./plan.js";

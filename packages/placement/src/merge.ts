@@ -18,14 +18,16 @@ import {
 } from "@patina/endpoints";
 import type { Missing, Plan, PlannedRequest } from "./lookup-plan.js";
 import { AS_MINORITY } from "./near.js";
-import type {
-  Correction,
-  InstanceRow,
-  LastAnswer,
-  PlacedRegion,
-  Placement,
-  RegionAnswer,
-  RegionDetails,
+import {
+  type Correction,
+  type InstanceRow,
+  type LastAnswer,
+  listsMachines,
+  type PlacedRegion,
+  type Placement,
+  placementOf,
+  type RegionAnswer,
+  type RegionDetails,
 } from "./placement.js";
 
 const SHORTENED = "its rows are too large to be sent in full";
@@ -41,11 +43,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
 
   const awaitsWrite = plan.wait !== undefined;
   const lacksAwaitedWrite = awaitsWrite && !answers.some(includesAwaitedWrite);
-  const hasEveryPossibleRegionResponded = plan.complete && missing.length === 0;
-  const complete = hasEveryPossibleRegionResponded && !lacksAwaitedWrite && regions.every(hasAllMachineData);
-  const resultIfEmpty = complete ? "absent" : "unknown";
-  const result = regions.length > 0 ? "found" : resultIfEmpty;
-  const placement: Placement = { app: plan.app, result, complete, regions, missing };
+  const placement = placementOf(plan.app, regions, missing, plan.complete && !lacksAwaitedWrite);
   return awaitsWrite ? { ...placement, hasWaited: !lacksAwaitedWrite } : placement;
 }
 
@@ -62,11 +60,6 @@ function firstByRegion(answers: readonly RegionAnswer[]): ReadonlyMap<string, Re
   const byRegion = new Map<string, RegionAnswer>();
   for (const answer of answers) if (!byRegion.has(answer.region)) byRegion.set(answer.region, answer);
   return byRegion;
-}
-
-/** Whether the region has sent all its machines, each with all its values. */
-export function hasAllMachineData({ leftOut, shortened }: PlacedRegion): boolean {
-  return leftOut === undefined && shortened === undefined;
 }
 
 /** The machines of the regions in `asks`. An unreachable region counts with its last known machines. */
@@ -113,7 +106,7 @@ function collectRegions(
   const withApp = contributions.flatMap(({ placed }) => placed ?? []);
   const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
   return {
-    regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
+    regions: [...withApp.filter(listsMachines), ...withApp.filter((region) => !listsMachines(region))],
     missing: [...unanswered, ...plan.missing, ...skippedInSecondRound],
   };
 }
@@ -121,10 +114,6 @@ function collectRegions(
 /** Returns a stand-in answer for a second-round region that has not been asked, so that it counts as missing. */
 function pendingAnswer({ region, grade }: PlannedRequest): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
-}
-
-function hasReportedMachines({ source }: PlacedRegion): boolean {
-  return source !== "index";
 }
 
 /** A region's entries in the result: as having the app (`placed`), as `missing`, as both or as neither. */

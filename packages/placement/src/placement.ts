@@ -1,6 +1,6 @@
 /**
- * The data of a router's lookup of one app. Each region that is asked gives a `RegionAnswer`. `mergeRegions` turns each
- * answer into a `PlacedRegion`, and combines those into the app's `Placement`, which `/v1/apps/:app/placement` returns.
+ * The data of a lookup of one app, and the rules for it that routers and workers share. Each region that a router asks
+ * gives a `RegionAnswer`, which becomes a `PlacedRegion` in the app's `Placement`.
  */
 import type { Contact, Endpoint, RegionMachines } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
@@ -109,4 +109,33 @@ export interface Correction {
   readonly app: string;
   readonly region: string;
   readonly generation: number;
+}
+
+/** Why a region is missing from a lookup that the client has limited to certain regions. */
+export const UNKNOWN_REGION = "unknown region";
+export const UNWANTED_REGION = "has the app, but is not among the regions asked for";
+
+/**
+ * Decides a lookup's result. An app is absent only if every region is accounted for. `isExhaustive` says that the app
+ * can run in no region beyond those in `regions` and `missing`.
+ */
+export function placementOf(
+  app: string,
+  regions: readonly PlacedRegion[],
+  missing: readonly Missing[],
+  isExhaustive: boolean,
+): Placement {
+  const hasAllData = regions.every(({ leftOut, shortened }) => leftOut === undefined && shortened === undefined);
+  const complete = isExhaustive && missing.length === 0 && hasAllData;
+  const resultIfEmpty = complete ? "absent" : "unknown";
+  return { app, result: regions.length > 0 ? "found" : resultIfEmpty, complete, regions, missing };
+}
+
+export function listsMachines({ source }: PlacedRegion): boolean {
+  return source !== "index";
+}
+
+/** Labels a region that a worker keeps serving although its updates have stopped. */
+export function asLastKnown(region: PlacedRegion, ageMs: number, note: string): PlacedRegion {
+  return { ...region, grade: "stale", source: "kept", ageMs, note };
 }

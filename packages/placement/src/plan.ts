@@ -14,6 +14,7 @@ import type { Route } from "./fib.js";
 import { gradeOf } from "./grade.js";
 import type { Missing, Plan, PlannedRequest, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { distanceTo, type Location, type Near, healthRankOf, rttRank } from "./near.js";
+import { UNKNOWN_REGION, UNWANTED_REGION } from "./placement.js";
 
 export function planResolve(
   view: RouterView,
@@ -238,8 +239,8 @@ function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wa
   const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));
   const outside = [...routed].filter((region) => !wanted.has(region));
   return [
-    ...unknown.map((region) => ({ region, reason: "unknown region" })),
-    ...outside.map((region) => ({ region, reason: "has the app, but is not among the regions asked for" })),
+    ...unknown.map((region) => ({ region, reason: UNKNOWN_REGION })),
+    ...outside.map((region) => ({ region, reason: UNWANTED_REGION })),
   ];
 }
 

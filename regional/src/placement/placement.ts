@@ -1,29 +1,28 @@
 /**
  * Serves `/placement` on a worker, so that clients on the same host can resolve any app at one address. `find` tries
  * four sources in turn: the worker's own region, its view, a router, and finally whatever it last knew.
+ *
+ * `WorkerSource` makes the decisions of failover, such as borrowing the region, calling it lost, and keeping last known
+ * machines. This file chooses the source that suits a request. The view alone cannot serve one without `max_age`, because
+ * a router confirms its subscriptions from its own cache, without asking the regions.
  */
-import { appNameProblem, asAppError } from "@patina/base";
 import { type EndpointRules, listMachines } from "@patina/endpoints";
 import {
-  hasAllMachineData,
+  asLastKnown,
   type KnownApp,
+  listsMachines,
   nearestFirst,
   type PlacedRegion,
   type Placement,
+  placementOf,
   type ResolveOptions,
+  UNKNOWN_REGION,
+  UNWANTED_REGION,
   withAtMostMachines,
   withEndpoints,
 } from "@patina/placement";
 import { monotonicMs } from "@patina/system";
-import {
-  ALL_OTHERS,
-  type AppSnapshot,
-  type DetailLevel,
-  toPlacedRegion,
-  type View,
-  withAddedAge,
-  type WorkerSource,
-} from "@patina/view";
+import { ALL_OTHERS, type AppSnapshot, toPlacedRegion, type View, withAddedAge, type WorkerSource } from "@patina/view";
 import { parseResolveOptions, snapshotWhenLoaded } from "@patina/view-io";
 import type { RegionAppStates } from "../machines/region-parts.js";
 import { askRouters } from "./ask-routers.js";
@@ -69,7 +68,8 @@ export class PlacementFinder {
     if (this.#options.isWholeFleet()) return this.#fromOnlyRegion(app, parseOptions(query));
 
     // While this worker's replica is stale, even its own region's machines come through a router. Wait for them.
-    if (staleMs() > 0 && this.#subscribe(app, "own")?.isPending === true) await snapshotWhenLoaded(view, app, "own");
+    if (staleMs() > 0 && view.subscribeIfPossible(app, "own")?.isPending === true)
+      await snapshotWhenLoaded(view, app, "own");
 
     // 1. This region alone, unless the client wants all regions, or this region is in or just after an outage.
     const localRegion = isEverywhere ? undefined : this.#usableOwnRegion(app, query);
@@ -117,7 +117,7 @@ export class PlacementFinder {
     const { regions, missing } = selectOnlyRegion(region, source.ownRegionState(app, "rows"), options);
     // The HTTP route removes `wait` from the query once the write has arrived.
     const lacksWrite = options.wait !== undefined;
-    const placement = this.#build(app, regions, { complete: missing.length === 0 && !lacksWrite, missing }, options);
+    const placement = this.#build(app, regions, { complete: !lacksWrite, missing }, options);
     return lacksWrite ? { ...placement, hasWaited: false } : placement;
   }
 
@@ -142,7 +142,7 @@ export class PlacementFinder {
     const runsWithoutAddresses = regions[0]?.class === "serving" && listMachines(regions, rules).length === 0;
     if (!runsWithoutAddresses) return false;
     // Look for endpoints in other regions. If the view is full, assume that there are none.
-    if (this.#subscribe(app, "endpoints") === undefined) return true;
+    if (view.subscribeIfPossible(app, "endpoints") === undefined) return true;
     const inAllRegions = await snapshotWhenLoaded(view, app, "endpoints");
     return (inAllRegions.endpoints()?.length ?? 0) === 0;
   }
@@ -150,7 +150,7 @@ export class PlacementFinder {
   /** Always subscribes to the app, so that the app stays known while the routers are down. */
   #fromView(app: string, options: ResolveOptions): Placement | undefined {
     const { region, staleMs } = this.#options;
-    const snapshot = this.#subscribe(app);
+    const snapshot = this.#options.view.subscribeIfPossible(app);
     const needsRouter = options.requireLive === true || options.wait !== undefined || options.regions !== undefined;
     if (snapshot?.placement.complete !== true || needsRouter) return undefined;
     // A snapshot counts as at least 1 ms old, so a client must opt in with `max_age`.
@@ -187,7 +187,7 @@ export class PlacementFinder {
 
   #fromLastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#lastKnownRegions(app, options, reason);
-    const snapshot = this.#subscribe(app);
+    const snapshot = this.#options.view.subscribeIfPossible(app);
     // The view sets `expectsNoOtherRegion` only once it has noticed that the routers are down.
     const expectsNoOtherRegion = snapshot?.hasPartialMap === false || snapshot?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
@@ -197,7 +197,7 @@ export class PlacementFinder {
   /** Returns the known regions that the client's `options` allow. `reason` says why there is no newer data. */
   #lastKnownRegions(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const { region } = this.#options;
-    const snapshot = this.#subscribe(app);
+    const snapshot = this.#options.view.subscribeIfPossible(app);
     const cached = snapshot === undefined || options.requireLive === true ? [] : lastKnownIn(snapshot, reason);
     return [this.#ownRegion(app), ...cached.filter((it) => it.region !== region)]
       .filter((it) => it !== undefined)
@@ -217,31 +217,13 @@ export class PlacementFinder {
     return source.ownOutageLabels(source.link.failure === undefined);
   }
 
-  /** Returns undefined if the name is invalid or the view is full. */
-  #subscribe(app: string, need: DetailLevel = "rows"): AppSnapshot | undefined {
-    try {
-      return appNameProblem(app) === undefined ? this.#options.view.subscribeAndRead(app, need) : undefined;
-    } catch (thrown) {
-      if (asAppError(thrown).code !== "too-many") throw thrown;
-      return undefined;
-    }
-  }
-
   /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */
   #build(app: string, foundIn: readonly PlacedRegion[], coverage: Coverage, options: ResolveOptions = {}): Placement {
     const { region, rules, view } = this.#options;
     const { missing, expectsNoOtherRegion } = coverage;
     const ordered = nearestFirst(foundIn, options.near ?? region, (it) => view.regions.get(it));
     const regions = ordered.map((it) => withAtMostMachines(it, INSTANCES_MAX, rules));
-    const complete = coverage.complete && regions.every(hasAllMachineData);
-    const resultIfEmpty = complete ? "absent" : "unknown";
-    const placement = {
-      app,
-      result: regions.length > 0 ? "found" : resultIfEmpty,
-      complete,
-      regions,
-      missing,
-    } as const;
+    const placement = placementOf(app, regions, missing, coverage.complete);
     return withEndpoints({ placement, expectsNoOtherRegion }, options, {
       rules,
       places: view.regions,
@@ -260,15 +242,13 @@ function selectOnlyRegion(
   options: ResolveOptions,
 ): Pick<Placement, "regions" | "missing"> {
   const requested = options.regions ?? [region];
-  const missing = requested.filter((it) => it !== region).map((it) => ({ region: it, reason: "unknown region" }));
+  const missing = requested.filter((it) => it !== region).map((it) => ({ region: it, reason: UNKNOWN_REGION }));
   if (failure !== undefined) missing.push({ region, reason: failure });
   if (here === undefined) return { regions: [], missing };
 
   const isRequested = requested.includes(region);
   if (isRequested && isRecentEnough(here, options)) return { regions: [here], missing };
-  const reason = isRequested
-    ? "its machines are older than the request allows"
-    : "has the app, but is not among the regions asked for";
+  const reason = isRequested ? "its machines are older than the request allows" : UNWANTED_REGION;
   return { regions: [], missing: [...missing, { region, reason }] };
 }
 
@@ -276,9 +256,7 @@ function selectOnlyRegion(
 function lastKnownIn(snapshot: AppSnapshot, reason: string): PlacedRegion[] {
   const nowMs = monotonicMs();
   return snapshot.placement.regions.map((it) =>
-    it.ageMs > 0
-      ? withAddedAge(it, nowMs - snapshot.madeMs)
-      : { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason },
+    it.ageMs > 0 ? withAddedAge(it, nowMs - snapshot.madeMs) : asLastKnown(it, snapshot.ageMs(nowMs), reason),
   );
 }
 
@@ -286,11 +264,6 @@ function lastKnownIn(snapshot: AppSnapshot, reason: string): PlacedRegion[] {
 function unreachedRegions({ regions, missing }: Placement): string[] {
   const isListed = (region: string): boolean => regions.some((it) => it.region === region && listsMachines(it));
   return missing.map(({ region }) => region).filter((region) => !isListed(region));
-}
-
-/** A region that is known only from the routers' index of apps comes without its machines. */
-function listsMachines({ source }: PlacedRegion): boolean {
-  return source !== "index";
 }
 
 function withOutageStatus(region: PlacedRegion, status: OutageStatus): PlacedRegion {

@@ -4,7 +4,7 @@
  * so its state of `shop` (`next`) lacks them. The worker copies them from the state that it had (`before.part`), and
  * marks them as stale.
  */
-import type { PlacedRegion } from "@patina/placement";
+import { asLastKnown, listsMachines, type PlacedRegion } from "@patina/placement";
 import type { FleetPart } from "../wire/messages.js";
 import type { PreviousPart } from "../link/mirror.js";
 
@@ -18,10 +18,9 @@ export interface KeptRegion extends PlacedRegion {
  * reach it, or may not know of it because its index is incomplete (`blind`). The copy expires at the age `keepMs`.
  */
 export function withLastKnownRegions(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
-  // A region whose source is `index` is only known to have the app, and comes without machines.
-  const reported = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
+  const reported = new Set(next.regions.filter(listsMachines).map(({ region }) => region));
   const carried = before.part.regions.flatMap((previous) => {
-    if (previous.source === "index" || reported.has(previous.region)) return [];
+    if (!listsMachines(previous) || reported.has(previous.region)) return [];
     return asCarriedOver(previous, next, before, keepMs) ?? [];
   });
   if (carried.length === 0) return next;
@@ -60,5 +59,5 @@ function asCarriedOver(
   // The copy replaces the region's entry in `next`, so it must keep the router's report that the region is unreachable.
   if (next.regions.some((it) => it.region === previous.region && it.contact === "lost")) region.contact = "lost";
   const note = missingReason ?? "the router's map is incomplete";
-  return { ...region, grade: "stale", source: "kept", ageMs, ageMaxMs: keepMs, note };
+  return { ...asLastKnown(region, ageMs, note), ageMaxMs: keepMs };
 }

@@ -3,7 +3,7 @@
  * changes over a connection (`link`), which caches them in its `mirror`. If the changes stop arriving, the worker
  * serves the last known machines for `keepMs`. Without a usable state, it reports the other regions as missing.
  */
-import type { Missing, PlacedRegion } from "@patina/placement";
+import { asLastKnown, listsMachines, type Missing, type PlacedRegion } from "@patina/placement";
 import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
 import type { ViewConfig } from "../config.js";
 import type { Link } from "../link/link.js";
@@ -11,7 +11,7 @@ import type { MirrorEntry } from "../link/mirror.js";
 import { fleetAgeFunction } from "../sources/ages.js";
 import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-answers.js";
 import type { FleetPart } from "../wire/messages.js";
-import { hasRows, servableRegions, whenTooOld } from "./servable-regions.js";
+import { servableRegions, whenTooOld } from "./servable-regions.js";
 
 /** What the other regions contribute to an app's snapshot. */
 export interface OtherRegions {
@@ -86,11 +86,11 @@ function lastKnownRegions(cached: CachedApp, reason: string, keepMs: number, now
 
   const servable = servableRegions(appState, entry.atMs, need, nowMs);
   const regions = servable.regions.map((region): PlacedRegion => {
-    if (!hasRows(region)) return region; // Only the index names this region, so it has no machines to mark as stale.
+    if (!listsMachines(region)) return region;
     // If the router's own link to this region was slow, the region's data is older by that much.
     const extraLagMs = mirror.extraLagMs(region.region);
     const ageMs = Math.max(sinceConfirmedMs + extraLagMs, region.ageMs);
-    return { ...region, grade: "stale", source: "kept", ageMs, note: reason };
+    return asLastKnown(region, ageMs, reason);
   });
   const expiresAtMs = Math.min(servable.expiresAtMs, whenTooOld(sinceConfirmedMs, keepMs, nowMs));
   // The app may have spread to further regions since the last update, so "(all others)" is reported as missing.

@@ -2,7 +2,7 @@
  * Prepares an app's regions, which a router sent some time ago, for a worker to serve now. This file flags incomplete
  * rows, brings each region's age up to date, and leaves out the regions that have become too old.
  */
-import type { PlacedRegion } from "@patina/placement";
+import { listsMachines, type PlacedRegion } from "@patina/placement";
 import type { DetailLevel } from "../app-snapshot.js";
 import { withAddedAge } from "../sources/ages.js";
 import type { FleetPart } from "../wire/messages.js";
@@ -17,7 +17,7 @@ export function servableRegions(appState: FleetPart, arrivedMs: number, need: De
   let expiresAtMs = Infinity;
   for (const { ageMaxMs = Infinity, shortened: isRegionShortened, ...reported } of received) {
     // A single region can also have incomplete rows, for example if the app exceeds that region's size limit.
-    const hasPartialRows = hasRows(reported) && (isRegionShortened ?? hasOnlyEndpointColumns) === true;
+    const hasPartialRows = listsMachines(reported) && (isRegionShortened ?? hasOnlyEndpointColumns) === true;
     // Incomplete rows are enough for endpoints, so only a caller that needs whole rows is warned with `shortened`.
     const flagged: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
 
@@ -29,11 +29,6 @@ export function servableRegions(appState: FleetPart, arrivedMs: number, need: De
     expiresAtMs = Math.min(expiresAtMs, whenTooOld(region.ageMs, ageMaxMs, nowMs));
   }
   return { regions, expiresAtMs };
-}
-
-/** Whether the region comes with its machines. The routers' index says only that a region has the app. */
-export function hasRows({ source }: PlacedRegion): boolean {
-  return source !== "index";
 }
 
 /** The first millisecond at which data that is now `ageMs` old exceeds `ageMaxMs`. */

@@ -3,11 +3,17 @@
  * result is the data for one snapshot in the worker's cache, with its age and the time at which it expires.
  */
 import { withTrustedCopies } from "@patina/endpoints";
-import { joinSpellings, type Location, nearestFirst, type PlacedRegion, type Spellings } from "@patina/placement";
+import {
+  joinSpellings,
+  type Location,
+  nearestFirst,
+  type PlacedRegion,
+  placementOf,
+  type Spellings,
+} from "@patina/placement";
 import type { SnapshotData } from "../app-snapshot.js";
 import { snapshotAgeFunction } from "../sources/snapshot-age.js";
 import { CHECK_EVERY_MS } from "./borrowed-region.js";
-import { combineRegions } from "./combine-regions.js";
 import type { OtherRegions } from "./other-regions.js";
 import type { OwnOutage } from "./own-outage.js";
 import type { OwnRegion } from "./own-region.js";
@@ -39,8 +45,9 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
   // lost only while a router is connected.
   const lostAtMs = isRouterConnected ? outage.lostAtMs : Infinity;
   const regions = listRegions(found, worker, isRouterConnected);
+  const ownMissing = local.failure === undefined ? [] : [{ region: replica.name, reason: local.failure }];
   return {
-    placement: combineRegions(app, regions, { name: replica.name, failure: local.failure }, others),
+    placement: placementOf(app, regions, [...ownMissing, ...others.missing], others.isWhole === true),
     isPending: local.isPending === true || others.isPending === true, // A router's response is still on its way.
     // True if the app may run in further regions. Only a connected router can rule that out (`isWhole`).
     hasPartialMap: others.isWhole !== true,

@@ -77,7 +77,7 @@ export function addPlacementRoute(
       // If nothing has changed, the resolver returns the earlier object itself.
       const sent = placement === earlier.placement ? answer : serialize(placement);
       if (!isWorthKeeping(placement)) byUrl.delete(url);
-      else if (placement !== earlier.placement) byUrl.set(url, { options, resolved, answer: sent });
+      else if (resolved !== earlier) byUrl.set(url, { options, resolved, answer: sent });
       onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
       send(sent);
     };

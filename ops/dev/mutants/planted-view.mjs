@@ -187,9 +187,23 @@ export const PLANTED_VIEW = [
   {
     name: "view: a placement is given again however old it is",
     file: "packages/router/src/lookups/resolver.ts",
-    from: "ages.every((ageMs) => ageMs <= maxMs)",
+    from: "ages.every((ageMs) => ageMs <= keptMaxMs)",
     to: "ages.every((ageMs) => ageMs >= 0)",
     test: LINK,
+  },
+  {
+    name: "view: a placement is given again although its region reports other machines",
+    file: "packages/router/src/lookups/resolver.ts",
+    from: " && report.part === part",
+    to: " && part !== undefined",
+    test: "packages/router/src/lookups/resolver.test.ts",
+  },
+  {
+    name: "view: a placement is given again although the app has spread to another region",
+    file: "packages/router/src/lookups/resolver.ts",
+    from: "snapshot.touchAndCheckServable(nowMs) &&",
+    to: "snapshot.madeMs <= nowMs &&",
+    test: "packages/router/src/lookups/resolver.test.ts",
   },
   {
     name: "view: unknown names displace apps",

@@ -4,6 +4,7 @@
  */
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import { LATENCY_BUCKETS } from "./load-metrics.js";
+import { Tally } from "./tally.js";
 
 export interface RouterSources {
   readonly apps: () => number;
@@ -11,11 +12,9 @@ export interface RouterSources {
 }
 
 export class RouterMetrics {
-  /** One counter per result, prepared in advance, since this is the hottest counter. */
-  readonly #resolutions = new Map<string, Counter.Internal>();
-  readonly #resolutionsByResult: Counter<"result">;
+  readonly #resolutions: Tally;
   readonly #registry: Registry;
-  readonly #asks: Counter<"outcome">;
+  readonly #asks: Tally;
   readonly #askSeconds: Histogram;
   readonly #corrections: Counter;
   readonly #refusals: Counter<"reason">;
@@ -23,13 +22,14 @@ export class RouterMetrics {
   constructor(registry: Registry, { apps, quarantined }: RouterSources) {
     this.#registry = registry;
     const registers = [registry];
-    const resolutions = {
-      name: "patina_resolutions_total",
-      help: "Requests for placements, by result: found, absent or unknown.",
-    };
-    this.#resolutionsByResult = new Counter({ ...resolutions, labelNames: ["result"], registers });
-    const asks = { name: "patina_region_asks_total", help: "Requests to agents of regions, by outcome." };
-    this.#asks = new Counter({ ...asks, labelNames: ["outcome"], registers });
+    const resolutionsHelp = "Requests for placements, by result: found, absent or unknown.";
+    this.#resolutions = new Tally(registry, "patina_resolutions_total", resolutionsHelp, "result");
+    this.#asks = new Tally(
+      registry,
+      "patina_region_asks_total",
+      "Requests to agents of regions, by outcome.",
+      "outcome",
+    );
     const askSeconds = {
       name: "patina_region_ask_seconds",
       help: "How long resolutions wait for an agent of a region.",
@@ -69,9 +69,7 @@ export class RouterMetrics {
   }
 
   onResolved(result: string): void {
-    const counter = this.#resolutions.get(result) ?? this.#resolutionsByResult.labels(result);
-    this.#resolutions.set(result, counter);
-    counter.inc();
+    this.#resolutions.add(result);
   }
 
   onCorrection(): void {
@@ -80,7 +78,7 @@ export class RouterMetrics {
 
   onAsk(outcome: string, seconds: number): void {
     this.#askSeconds.observe(seconds);
-    this.#asks.inc({ outcome });
+    this.#asks.add(outcome);
   }
 
   onRefused(code: string): void {

@@ -81,12 +81,11 @@ export class Lookup {
     return round;
   }
 
-  add(ask: PlannedRequest, report: Report): RegionAnswer {
+  add(ask: PlannedRequest, report: Report): void {
     const checked = unlessRestoredSince(ask, report);
     const answer =
       checked.part === undefined ? this.#unreachable(ask, checked.failure) : answerOf(ask.region, checked, this.#need);
     this.answers.push(answer);
-    return answer;
   }
 
   /** Whether the region's machines would still be listed if it were unreachable. */
@@ -162,18 +161,22 @@ function unlessRestoredSince({ generation }: PlannedRequest, report: Report): Re
   return predatesRestore ? { failure: `generation ${generation} has not answered yet` } : report;
 }
 
+export function outcomeOf({ part, staleMs }: StateReport): RegionAnswer["outcome"] {
+  if (part.class !== null) return "here";
+  // An agent that may lack changes cannot prove that an app is absent.
+  return staleMs > 0 ? "unreachable" : "not-here";
+}
+
 function answerOf(region: string, report: StateReport, need: DetailLevel): RegionAnswer {
   const { part, linkMs, heldMs, staleMs, hasWaited = false } = report;
   const { generation } = part;
-  if (part.class === null) {
-    // An agent that may lack changes cannot prove that an app is absent.
-    if (staleMs > 0) return { region, outcome: "unreachable", reason: STALE_AGENT };
-    return { region, outcome: "not-here", generation, hasWaited };
-  }
+  const outcome = outcomeOf(report);
+  if (outcome === "unreachable") return { region, outcome, reason: STALE_AGENT };
+  if (outcome === "not-here") return { region, outcome, generation, hasWaited };
   const lagMs = agentLagMs(part, heldMs, staleMs);
   return {
     region,
-    outcome: "here",
+    outcome,
     generation,
     hasWaited,
     ageMs: linkMs + lagMs,

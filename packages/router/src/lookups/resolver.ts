@@ -9,9 +9,16 @@
  * The view's snapshot cannot replace this. It holds only what each link's primary has sent, whereas a request also
  * takes another agent's response if the primary is slow, and must work when the view is full.
  */
-import { type Placement, placementResponse, type PlannedRequest, type ResolveOptions } from "@patina/placement";
+import {
+  needsFallback,
+  type Placement,
+  placementResponse,
+  type Plan,
+  type PlannedRequest,
+  type ResolveOptions,
+} from "@patina/placement";
 import type { AppSnapshot, AskResult, RegionPart, View } from "@patina/view";
-import { cachedReport, Lookup, type LookupOptions, type Report } from "./lookup.js";
+import { cachedReport, Lookup, type LookupOptions, outcomeOf, type Report } from "./lookup.js";
 import type { RouterSource } from "./router-source.js";
 
 export interface Resolved {
@@ -21,6 +28,23 @@ export interface Resolved {
    * once the placement may no longer be served.
    */
   readonly agesAt?: ((nowMs: number) => number[] | undefined) | undefined;
+  /** Set if the placement can be served again, once its regions have confirmed their reports. */
+  readonly confirmable?: Confirmable;
+}
+
+interface Confirmable {
+  readonly reports: ReadonlyMap<string, Report>;
+  /** False once the app has changed, or the router might choose or order its regions differently. */
+  readonly isPlanValid: (nowMs: number) => boolean;
+}
+
+interface Request {
+  readonly app: string;
+  readonly options: ResolveOptions;
+  readonly done: (resolved: Resolved) => void;
+  readonly earlier: Resolved | undefined;
+  /** The regions' responses to this request so far. */
+  readonly reports: Map<string, Report>;
 }
 
 export interface ResolverOptions extends LookupOptions {
@@ -45,27 +69,54 @@ export class Resolver {
    * placement is reused if nothing has changed. Throws `too-many` if too many requests are waiting.
    */
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Resolved): void {
+    const request: Request = { app, options, done, earlier, reports: new Map() };
+    if (earlier?.confirmable?.isPlanValid(this.#options.clock.monotonicMs()) === true)
+      this.#confirm(request, earlier, earlier.confirmable);
+    else this.#lookUp(request);
+  }
+
+  /** Asks the same regions as last time. Planning and merging cost more than that, and are needed only after a change. */
+  #confirm(request: Request, earlier: Resolved, { reports }: Confirmable): void {
+    const releaseSlot = this.#options.view.acquireWaitingSlot();
+    let isConfirmed = true;
+    for (const [region, { part }] of reports) {
+      this.#ask(request, region, (report) => {
+        // A state remains the same object until the region sends a new one.
+        isConfirmed &&= report.part !== undefined && report.part === part && report.staleMs === 0;
+        if (request.reports.size < reports.size) return;
+        releaseSlot();
+        if (isConfirmed) request.done(earlier);
+        else this.#lookUp(request);
+      });
+    }
+  }
+
+  #lookUp(request: Request): void {
     const { source, view } = this.#options;
+    const { app, options, done, earlier, reports } = request;
     const lookup = new Lookup(source.plan(app, options), "rows", this.#options);
     // The subscription keeps the app's machines in case a region becomes unreachable.
     const snapshot = lookup.plan.asks.length === 0 ? undefined : view.subscribeIfPossible(app);
+    const isPlanValid = snapshot && this.#planCheck(snapshot);
     let releaseSlot: (() => void) | undefined;
     const advance = (): void => {
-      for (const ask of this.#nextRequests(lookup)) {
+      for (const ask of this.#nextRequests(lookup, reports)) {
         releaseSlot ??= view.acquireWaitingSlot();
-        this.#ask(lookup, ask, advance);
+        this.#ask(request, ask.region, (report) => {
+          lookup.add(ask, report);
+          advance();
+        });
       }
       if (lookup.isPending) return;
       releaseSlot?.();
       const placement = placementResponse(lookup.plan, lookup.finish(), earlier?.placement);
-      const isCached = releaseSlot === undefined && snapshot !== undefined;
-      done({ placement, agesAt: isCached ? this.#agesWhileValid(lookup, snapshot) : undefined });
+      done({ placement, ...(isPlanValid && this.#waysToReuse(lookup, { reports, isPlanValid })) });
     };
     advance();
   }
 
   /** Adds the reports that need no request, and returns the regions that have to be asked. */
-  #nextRequests(lookup: Lookup): PlannedRequest[] {
+  #nextRequests(lookup: Lookup, received: Request["reports"]): PlannedRequest[] {
     const { links } = this.#options;
     const round = lookup.nextRound();
     if (round.length === 0) return [];
@@ -74,11 +125,12 @@ export class Resolver {
       round.some(({ region }) => !links.getOrOpen(region).isTimingOut);
     const requests: PlannedRequest[] = [];
     for (const ask of round) {
-      const report = this.#cached(lookup, ask) ?? this.#skipped(lookup, ask, hasAlternative);
+      const report =
+        received.get(ask.region) ?? this.#cached(lookup, ask) ?? this.#skipped(lookup, ask, hasAlternative);
       if (report === undefined) requests.push(ask);
       else lookup.add(ask, report);
     }
-    return requests.length > 0 ? requests : this.#nextRequests(lookup);
+    return requests.length > 0 ? requests : this.#nextRequests(lookup, received);
   }
 
   #cached({ plan }: Lookup, ask: PlannedRequest): Report | undefined {
@@ -100,41 +152,52 @@ export class Resolver {
     return getsSomething ? { failure: `not asked: ${failure}` } : undefined;
   }
 
-  /** Asks the region, and adds its report. */
-  #ask(lookup: Lookup, ask: PlannedRequest, done: () => void): void {
+  #ask({ app, options, reports }: Request, region: string, done: (report: Report) => void): void {
     const { clock, links, onAsked } = this.#options;
-    const { app, wait } = lookup.plan;
+    const { wait } = options;
     const beganMs = clock.monotonicMs();
     const send = (): void =>
-      links.getOrOpen(ask.region).fetchOrPing(app, onResult, wait && `${wait.origin}:${wait.version}`);
+      links.getOrOpen(region).fetchOrPing(app, onResult, wait && `${wait.origin}:${wait.version}`);
     const onResult = (result: AskResult<RegionPart>): void => {
       const nowMs = clock.monotonicMs();
       const awaitsLargeApp = result.api !== undefined && result.isUnsent && nowMs - beganMs < UNSENT_WAIT_MS;
       // The router may have dropped the region and its link meanwhile.
-      if (awaitsLargeApp && links.find(ask.region) !== undefined) return void clock.after(UNSENT_AGAIN_MS, send);
+      if (awaitsLargeApp && links.find(region) !== undefined) return void clock.after(UNSENT_AGAIN_MS, send);
       const report = reportOf(result, nowMs);
-      const { outcome } = lookup.add(ask, report);
-      onAsked?.(report.part === undefined ? "failed" : outcome, nowMs - beganMs);
-      done();
+      reports.set(region, report);
+      onAsked?.(report.part === undefined ? "failed" : outcomeOf(report), nowMs - beganMs);
+      done(report);
     };
     send();
   }
 
-  /** Returns undefined unless the links' delays are all that will change while the app stays the same. */
-  #agesWhileValid({ plan, answers }: Lookup, snapshot: AppSnapshot): Resolved["agesAt"] {
+  /** Do not inline this: a closure created in the caller would retain the request, and all earlier results with it. */
+  #planCheck(snapshot: AppSnapshot): Confirmable["isPlanValid"] {
     const { links } = this.#options;
     const { planVersion } = links;
+    return (nowMs) => snapshot.touchAndCheckServable(nowMs) && links.planVersion === planVersion;
+  }
+
+  #waysToReuse({ plan, answers }: Lookup, confirmable: Confirmable): Omit<Resolved, "placement"> {
+    const { reports, isPlanValid } = confirmable;
+    // Any other placement has ages that grow while the app stays the same, or depends on a search.
     const isFirstRoundAlone = answers.length === plan.asks.length && plan.unasked.length === 0;
-    if (!isFirstRoundAlone || !answers.every((it) => it.outcome === "here" && it.isBehind !== true)) return undefined;
-    const maxMs = plan.keptMaxMs;
-    const cached = plan.asks.map(({ region }) => {
-      const { mirror } = links.getOrOpen(region);
-      return { mirror, entry: mirror.get(plan.app) };
+    if (!isFirstRoundAlone || !answers.every((it) => it.outcome === "here" && it.isBehind !== true)) return {};
+    if (reports.size === 0) return { agesAt: this.#agesWhileValid(plan, isPlanValid) };
+    const asksEveryTime = plan.keptMaxMs === 0 && plan.wait === undefined && reports.size === answers.length;
+    // `planVersion` follows the gaps in the index with a short delay, which an app without a healthy machine cannot afford.
+    return asksEveryTime && !needsFallback(plan, answers) ? { confirmable } : {};
+  }
+
+  #agesWhileValid({ app, asks, keptMaxMs }: Plan, isPlanValid: Confirmable["isPlanValid"]): Resolved["agesAt"] {
+    const cached = asks.map(({ region }) => {
+      const { mirror } = this.#options.links.getOrOpen(region);
+      return { mirror, entry: mirror.get(app) };
     });
     return (nowMs) => {
-      if (!snapshot.touchAndCheckServable(nowMs) || links.planVersion !== planVersion) return undefined;
+      if (!isPlanValid(nowMs)) return undefined;
       const ages = cached.map(({ mirror, entry }) => (entry === undefined ? Infinity : mirror.ageMs(entry, nowMs)));
-      return ages.every((ageMs) => ageMs <= maxMs) ? ages : undefined;
+      return ages.every((ageMs) => ageMs <= keptMaxMs) ? ages : undefined;
     };
   }
 }

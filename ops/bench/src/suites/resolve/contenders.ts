@@ -68,7 +68,7 @@ function ofPatina({ apps, agents, router, worker }: Stage): Contender[] {
     row(ENDPOINTS, atRouter(apps.small.map(endpointsPath)), [CONSUL_HTTP, 2], [BARE, 0.85]),
     row(`${ENDPOINTS}, TLS`, atRouter(apps.small.map(endpointsPath), router.secureUrl), [ENDPOINTS]),
     row(large(ENDPOINTS), atRouter(apps.large.map(endpointsPath)), [large(CONSUL_HTTP), 1]),
-    row("router, /placement", atRouter(placements("")), [CONSUL_HTTP]),
+    row("router, /placement", atRouter(placements("")), [CONSUL_HTTP, 1.2]),
     row("router, /placement?max_age=60", atRouter(placements("?max_age=60")), [CONSUL_HTTP]),
     row("router, Consul listener", atRouter(apps.small.map(healthPath), listener), [CONSUL_HTTP, 1]),
     row(large("router, Consul listener"), atRouter(apps.large.map(healthPath), listener), [large(CONSUL_HTTP), 1]),

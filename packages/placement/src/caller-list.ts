@@ -97,8 +97,8 @@ export function withEndpoints(
 }
 
 /**
- * Adds the endpoint list to a router's placement. `earlier` is the previous response to the same request. If nothing has
- * changed, `earlier` itself is returned, so that data derived from that object can be reused.
+ * Adds the endpoint list to a router's placement. `earlier` is the previous response to the same request. If nothing
+ * has changed, `earlier` itself is returned, so that data derived from that object can be reused.
  */
 export function placementResponse(plan: Plan, placement: Placement, earlier?: Placement): Placement {
   if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;

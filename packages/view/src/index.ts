@@ -38,7 +38,7 @@ export {
   type RegionLink,
   rowsAwaitedUntilMs,
   sizeOfRegionPart,
-} from "./sources/region-answers.js";
+} from "./sources/region-state.js";
 export type { RegionPeers } from "./worker/borrowing-link.js";
 export type { OwnRegion } from "./worker/own-region.js";
 export { ALL_OTHERS } from "./worker/other-regions.js";

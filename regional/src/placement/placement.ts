@@ -3,8 +3,8 @@
  * four sources in turn: the worker's own region, its view, a router, and finally whatever it last knew.
  *
  * `WorkerSource` makes the decisions of failover, such as borrowing the region, calling it lost, and keeping last known
- * machines. This file chooses the source that suits a request. The view alone cannot serve one without `max_age`, because
- * a router confirms its subscriptions from its own cache, without asking the regions.
+ * machines. This file chooses the source that suits a request. The view alone cannot serve one without `max_age`,
+ * because a router confirms its subscriptions from its own cache, without asking the regions.
  */
 import { type EndpointRules, listMachines } from "@patina/endpoints";
 import {

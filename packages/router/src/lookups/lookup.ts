@@ -3,7 +3,7 @@
  * known machines stay listed, when further regions are searched, and which routes the regions have disproved.
  *
  * A lookup fetches nothing. Its caller takes the regions from `nextRound`, adds a report for each, and repeats that
- * until no round is left. The view reports what its subscriptions have cached, and `/placement` what the regions say now.
+ * until no round is left. The view reports its cached states, and `/placement` reports the regions' responses.
  */
 import {
   type Correction,

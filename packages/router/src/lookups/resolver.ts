@@ -75,7 +75,7 @@ export class Resolver {
     else this.#lookUp(request);
   }
 
-  /** Asks the same regions as last time. Planning and merging cost more than that, and are needed only after a change. */
+  /** Asks the same regions as last time. Planning and merging cost more, and are needed only after a change. */
   #confirm(request: Request, earlier: Resolved, { reports }: Confirmable): void {
     const releaseSlot = this.#options.view.acquireWaitingSlot();
     let isConfirmed = true;
@@ -185,7 +185,7 @@ export class Resolver {
     if (!isFirstRoundAlone || !answers.every((it) => it.outcome === "here" && it.isBehind !== true)) return {};
     if (reports.size === 0) return { agesAt: this.#agesWhileValid(plan, isPlanValid) };
     const asksEveryTime = plan.keptMaxMs === 0 && plan.wait === undefined && reports.size === answers.length;
-    // `planVersion` follows the gaps in the index with a short delay, which an app without a healthy machine cannot afford.
+    // An unhealthy app is planned each time, because `planVersion` reflects new fallback regions only after a delay.
     return asksEveryTime && !needsFallback(plan, answers) ? { confirmable } : {};
   }
 

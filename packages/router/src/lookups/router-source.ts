@@ -202,8 +202,8 @@ export class RouterSource implements ViewSource {
   }
 
   /**
-   * A region with an overdue heartbeat is asked about every app. Weaker evidence, such as a lagging replica, affects only
-   * the unhealthy apps. In a large fleet, it changes too often to rebuild all apps.
+   * A region with an overdue heartbeat is asked about every app. Weaker evidence, such as a lagging replica, affects
+   * only the unhealthy apps. In a large fleet, it changes too often to rebuild all apps.
    */
   #onIndexFreshnessChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();

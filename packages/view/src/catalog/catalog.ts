@@ -5,7 +5,7 @@
  */
 import type { EndpointRules, ListedMachine, MachineRow } from "@patina/endpoints";
 import type { Cancel, Clock } from "../clock.js";
-import type { RegionLink } from "../sources/region-answers.js";
+import type { RegionLink } from "../sources/region-state.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
 import { ageOfAllAppsMs, ageOfAppMs } from "./catalog-age.js";
 import { CatalogApps } from "./catalog-apps.js";

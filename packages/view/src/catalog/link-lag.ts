@@ -4,7 +4,7 @@
  * lag.
  */
 import type { MirrorEntry } from "../link/mirror.js";
-import type { RegionLink } from "../sources/region-answers.js";
+import type { RegionLink } from "../sources/region-state.js";
 import type { RegionPart } from "../wire/messages.js";
 
 type CachedApp = MirrorEntry<RegionPart>;

@@ -3,7 +3,7 @@
  * and keeps the connection (`link`) to that region subscribed to all apps. A region is left out if its first load
  * fails, if it stays unreachable for too long, or if it has too many machines.
  */
-import type { RegionLink } from "../sources/region-answers.js";
+import type { RegionLink } from "../sources/region-state.js";
 import { OversizeBackoff } from "./oversize-backoff.js";
 
 /**

@@ -3,7 +3,7 @@
  * region pushes each app's state (`part`) over a connection (`link`), which caches it in `link.mirror`.
  */
 import type { RegionMachines } from "@patina/endpoints";
-import { machinesIn, type RegionLink } from "../sources/region-answers.js";
+import { machinesIn, type RegionLink } from "../sources/region-state.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
 

@@ -3,7 +3,7 @@
  * cache (`link.mirror`), and its response to a ping confirms up to which time it has pushed everything.
  */
 import type { Clock } from "../clock.js";
-import type { RegionLink } from "../sources/region-answers.js";
+import type { RegionLink } from "../sources/region-state.js";
 
 /** The pause between pings. */
 const ASK_AGAIN_MS = 5;

@@ -14,7 +14,7 @@ import type { Cancel } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { SnapshotData } from "../app-snapshot.js";
 import { regionAgeFunction } from "../sources/ages.js";
-import type { RegionLink } from "../sources/region-answers.js";
+import type { RegionLink } from "../sources/region-state.js";
 import type { RegionPart } from "../wire/messages.js";
 import { withLocalCorrections } from "./amend.js";
 import type { OwnRegion } from "./own-region.js";

@@ -7,7 +7,7 @@ import type { EndpointRules } from "@patina/endpoints";
 import type { Clock } from "../clock.js";
 import { borrowingLinkConfig, type LinkConfig } from "../config.js";
 import { Link } from "../link/link.js";
-import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
+import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.js";
 import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.js";
 import { columnsOf } from "../wire/parts.js";
 

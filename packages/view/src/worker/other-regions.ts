@@ -9,7 +9,7 @@ import type { ViewConfig } from "../config.js";
 import type { Link } from "../link/link.js";
 import type { MirrorEntry } from "../link/mirror.js";
 import { fleetAgeFunction } from "../sources/ages.js";
-import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-answers.js";
+import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-state.js";
 import type { FleetPart } from "../wire/messages.js";
 import { servableRegions, whenTooOld } from "./servable-regions.js";
 

@@ -4,7 +4,7 @@
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
-import { machinesIn, flagIncompleteRows } from "../sources/region-answers.js";
+import { machinesIn, flagIncompleteRows } from "../sources/region-state.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";

@@ -190,7 +190,7 @@ function withTruncationNote(placed: PlacedRegion): PlacedRegion {
   const { instances, leftOut, shortened } = placed;
   if (leftOut !== undefined)
     return { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` };
-  if (shortened === true) return { note: SHORTENED, ...placed }; // An existing note in `placed` takes precedence.
+  if (shortened === true) return { ...placed, note: placed.note ?? SHORTENED };
   return placed;
 }
 

@@ -41,7 +41,7 @@ export interface ReplicaSignals {
 }
 
 /** Several conditions can hold at once. In a healthy cluster, none does. */
-export const CONDITIONS = {
+const CONDITIONS = {
   behind: (it) => !it.hasSynced(),
   /** Unlike a replica that is behind and unwritable, this one is worth waiting for. */
   "catching-up": (it) => !it.hasSynced() && !it.refusesWrites(),

@@ -164,7 +164,7 @@ function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, Tabl
   return targets.values();
 }
 
-export function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
+function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
   const rows = tableNamed(sent.table, tables);
   const { table } = rows;
   const write = sent.typed === true ? typedRow(sent, table) : sent;

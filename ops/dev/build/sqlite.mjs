@@ -20,7 +20,10 @@ const HINT =
 /** Fails on an old Node, which the module would crash, and with an old C library. */
 const TRY_PREBUILT = `if (process.versions.napi < 10) process.exit(1); new (require("better-sqlite3"))(":memory:").close();`;
 
-/** Halves the time of the compile. These flags follow the package's own -O3, and the last level counts. */
+/**
+ * Halves the time of the compile. These flags follow the package's own -O3, and the last level counts. Omitting SQLite's
+ * unused modules would save more time, but stored schemas may call their functions.
+ */
 const QUICK_FLAGS = Object.fromEntries(["CFLAGS", "CXXFLAGS"].map((name) => [name, `${process.env[name] ?? ""} -O1`]));
 
 /**

@@ -5,6 +5,8 @@
  * A watch moves for two reasons. Its list may have a gap: for example, its agent has lost contact with fra, while
  * another agent still lists the machines there. Or it returns after a failover: if the user listed the agents A, B and
  * C, and the watch is at C, then A and B are _preferred_.
+ *
+ * Keeping a watch open at every agent would be quicker, but would multiply the streams of a healthy fleet.
  */
 import { type Ask, TRIAL_EVERY_MS, TRIAL_WITHIN_MS } from "./agents.js";
 import { type Call, callAt, type Caller } from "./calls.js";

@@ -3,6 +3,8 @@
  * (supported), `harmless` (ignored without affecting lookups) or `unsupported`. The manual's compatibility page is
  * generated from this table, and a test sends a request for each entry. The entries for fields and for scopes, such as
  * namespaces, are derived from the tables that the agents use, so the two cannot disagree.
+ *
+ * Unknown parameters are not rejected, because Consul ignores them, and its clients rely on that.
  */
 import { type Entries, type Entry, fieldEntries, refused, scopeEntries } from "./boundary-entries.js";
 import { CHECK_FIELDS, SERVICE_FIELDS } from "./fields.js";

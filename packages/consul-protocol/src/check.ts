@@ -59,7 +59,8 @@ const PATINA_DEFAULTS = { timeoutMs: 2000, failuresToFail: 3, redirects: "pass" 
 const INTERVAL_MS = 10_000;
 /**
  * The default in Patina's dialect for a check that sets neither a timeout nor a failure threshold. Three failures then
- * take a crashed service out of traffic within ten seconds.
+ * take a crashed service out of traffic within ten seconds. Other checks keep the longer interval, because their
+ * timeout or threshold was chosen for it.
  */
 const UNTUNED_INTERVAL_MS = 3000;
 /**

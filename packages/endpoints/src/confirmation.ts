@@ -8,6 +8,8 @@
  * - `returning`: the peer was declared dead. This ends when its changes up to its return have arrived. If it has
  *   restarted, they must include the state of its leases, because a reboot expires them.
  * - `flapping`: the peer lost contact again within 30 s of a return. This ends after 30 s of steady contact.
+ *
+ * The membership protocol's own flap detection is too coarse for this. It counts only declared deaths, and needs four.
  */
 import { isMajority, isUpFor } from "@patina/base";
 import type { AgentSeen } from "./host-states.js";

@@ -36,7 +36,7 @@ export function hasFailingTag(row: MachineRow): boolean {
 
 /**
  * Reads the weight from the `weight` column, or else from the weight tag. Anything but a positive number is ignored,
- * because only a drain may take all traffic away.
+ * because only a drain may take all traffic away, and Envoy rejects a weight of 0.
  */
 export function weightOf(row: MachineRow): number {
   const weight = storedWeights(row).find((it) => it > 0) ?? WEIGHTS.usual;

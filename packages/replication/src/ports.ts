@@ -3,7 +3,7 @@
  * rows. This file adds four independent parts: the member table, tombstones, snapshot merges and hash chains.
  *
  * Each database writes under an id, its origin, and numbers its transactions as versions. `Heads` has one version per
- * origin, as in `{ A: 9, B: 4 }`. An `Hlc` is a timestamp. ops/guide/inside/replication.md describes the protocol.
+ * origin, as in `{ A: 9, B: 4 }`. An `Hlc` is a timestamp. packages/gossip/PROTOCOL.md describes the protocol.
  */
 import type { Change, ChangedRow, PurgeRecord, Heads, Hlc, NodeId, OriginId, Ranges, RowWrite } from "@patina/base";
 import type { IdentityPort } from "./identity-port.js";

@@ -3,6 +3,8 @@
  * cut off hosts. Each one first prints its plan to standard error, and stops there with `--dry-run`. On a terminal, it
  * then counts down so that the operator can cancel, unless `--yes` is given. A command with `needsYes` is stricter:
  * without `--yes`, it stops after the plan.
+ *
+ * A question instead of the countdown would hang a script that happens to have a terminal.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";

@@ -7,6 +7,8 @@
  * A logged key is dead once a later version has overwritten its row. Readers skip dead keys, and a background sweep
  * removes them. This class estimates their number to decide when a sweep is due. With 100,000 live keys, for example,
  * a sweep starts once the log has more than 127,000 keys.
+ *
+ * Rowids would be smaller than keys, but a table WITHOUT ROWID has none, and SQLite may reuse a rowid.
  */
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";

@@ -38,7 +38,7 @@ export function rowHash(table: string, key: Uint8Array, stamp: Stamp, state: Uin
   return BigInt.asIntN(64, hashOf(hashInput.raw(state).view()));
 }
 
-/** XXH64, unsigned. */
+/** XXH64, unsigned. SHA-256 is several times slower, and the digest only has to detect accidents. */
 export function hashOf(bytes: Uint8Array): bigint {
   return xxh.h64Raw(bytes);
 }

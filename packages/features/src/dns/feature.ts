@@ -37,6 +37,7 @@ const sections = {
         .describe(
           "How long resolvers may cache an answer. Keep it short, since apps move. Default: 5, and 0 below `consul`.",
         ),
+      // REFUSED is not offered, because it ends the search list in glibc, musl and systemd-resolved alike.
       other_consul_names: z
         .enum(["nxdomain", "servfail"])
         .default("nxdomain")

@@ -1,6 +1,8 @@
 /**
  * The DNS wire format (RFC 1035; SRV: RFC 2782; EDNS: RFC 6891). This file encodes names, addresses and records, parses
  * queries, and assembles replies from records that are already encoded.
+ *
+ * Decoding and encoding each message with a library such as `dns-packet` would take most of a reply's time.
  */
 
 /**

@@ -2,6 +2,9 @@
  * Keeps a host that is enrolling (an applicant) from taking another host's name, address or node id. The signer, which
  * is the worker that issues the applicant's certificate, runs these checks first. A host that has just enrolled is not
  * yet a member of the cluster, so its name and address are reserved in memory until its agent has had time to start.
+ *
+ * Signers do not share these reservations. Two hosts that ask different signers for one name at the same moment can
+ * both enrol, and the later host then rejects writes.
  */
 import { lookup } from "node:dns/promises";
 import { isUpFor, type NodeId } from "@patina/base";

@@ -2,7 +2,7 @@
  * A compact sorted map from names to a few bytes each, in which a router can hold tens of millions of apps. The entries
  * are packed into pages outside the JavaScript heap (see `page.ts`), so the garbage collector sees one object per
  * hundred names. The table grows one page at a time, and never pauses to move everything. It compares whole names
- * rather than hashes, so it cannot mistake one name for another.
+ * rather than hashes, so it cannot mistake one name for another. A `Map` can hold only 16.7 million entries.
  */
 import { must } from "@patina/base";
 import { type Bytes, decodeName, emptyBytes, encodeName, PageReader, reserve } from "./page.js";

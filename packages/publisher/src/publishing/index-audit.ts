@@ -29,7 +29,10 @@ export class IndexAudit {
   #justPublished = new Set<string>();
   /** For each app whose index row is newer than the local data, since when this agent has been waiting to catch up. */
   #newer = new Map<string, NewerRow>();
-  /** The index rows whose apps no longer exist here ("ghosts"). Their removal is held back until the last round. */
+  /**
+   * The index rows whose apps no longer exist here ("ghosts"). Their removal is held back until the last round, or they
+   * would pass the limit on mass withdrawals a few at a time.
+   */
   #ghosts: IndexRow[] = [];
 
   constructor(local: LocalRegion) {

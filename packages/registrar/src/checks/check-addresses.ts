@@ -5,6 +5,8 @@
  *
  * Probing loopback instead would fail a service that listens only at the real address, and pass one that no other host
  * can reach. Rows keep the name, because clients need it for TLS.
+ *
+ * Because a check can pass at the host's own address, it does not notice that a NAT fails to forward the port.
  */
 import type { WorkerLocation } from "../worker-address.js";
 import type { AddressLookup } from "./connection.js";

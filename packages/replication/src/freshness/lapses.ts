@@ -3,7 +3,7 @@
  *
  * Suppose that the process that registers a host's services dies while the disk is full. Its lease expires, and the
  * services should become unhealthy, but the agent cannot write that. Members poll each other in rounds anyway, so the
- * agent lists the lapse in its responses instead. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
+ * agent lists the lapse in its responses instead. See ops/guide/inside/hosts.md#an-unwritable-disk.
  */
 import type { HeldVersions, NodeId, OriginId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossip";

@@ -4,7 +4,8 @@
  * must also name the member that was dialled.
  *
  * TLS sessions are never resumed, so the certificate is checked again for every stream. A peer therefore cannot open
- * new streams once its certificate has expired or its CA is no longer trusted.
+ * new streams once its certificate has expired or its CA is no longer trusted. Open streams outlast an expiry on
+ * purpose, because closing all of them at one moment would cause a storm of reconnections.
  */
 import { constants, X509Certificate } from "node:crypto";
 import type { ServerOptions } from "node:https";

@@ -208,11 +208,8 @@ test("rows of a switched-off table stay as they were, even if deleted; switched 
   expect(classes(memoryIndex, "web")).toEqual(["fra serving", "iad serving"]);
   expect([classes(memoryIndex, "db"), classes(memoryIndex, "new")]).toEqual([["iad serving"], []]);
   await files.setSwitches({ tables: [], origins: [], features: [] });
-  expect(["web", "db", "new"].map((app) => classes(memoryIndex, app))).toEqual([
-    ["fra serving", "iad standby"],
-    [],
-    ["iad serving"],
-  ]);
+  const routes = ["web", "db", "new"].map((app) => classes(memoryIndex, app));
+  expect(routes).toEqual([["fra serving", "iad standby"], [], ["iad serving"]]);
 });
 
 test("a reload in steps neither loses nor reverts changes that happen between two steps", () => {

@@ -20,6 +20,8 @@ export async function rateFigures(all: readonly Contender[], load: Load, rounds:
   const generatorOf = ({ target }: Contender): string => ("url" in target ? WRK : DNSPERF);
   const contenders = all.filter((contender) => isInstalled(generatorOf(contender)));
   const warmUp = { ...load, durationMs: load.durationMs * WARM_UP_FACTOR };
+  // A contender that needs whole rows replaces an app's snapshot, and so empties the caches that the others have filled.
+  for (const contender of contenders) await turnOf(contender, warmUp);
   const turns = contenders.map(
     (contender) => [contender.name, async (round: number) => turnOf(contender, round === 0 ? warmUp : load)] as const,
   );

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { CURRENT_REPLICA, must, replicaStateOf } from "@patina/base";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { connectToRouters, systemClock } from "@patina/view-io";
-import { defaultViewConfig, routerLinkConfig, View, WorkerSource } from "@patina/view";
+import { defaultViewConfig, type FleetPart, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { RegionAppStates } from "../machines/region-parts.js";
 import { AppReader } from "../machines/app-reader.js";
@@ -40,7 +40,8 @@ const parts = new RegionAppStates({
 });
 afterAll(() => parts.close());
 
-function finder(routers: readonly string[]): PlacementFinder {
+/** `saved` has the states that a router sent earlier, by app. */
+function finder(routers: readonly string[], saved: Record<string, FleetPart> = {}): PlacementFinder {
   const source = new WorkerSource({
     clock: systemClock,
     viewConfig: defaultViewConfig,
@@ -54,8 +55,10 @@ function finder(routers: readonly string[]): PlacementFinder {
       onChanged: () => undefined,
     },
     rules,
-    keepMs: 0,
+    keepMs: 600_000,
   });
+  const atMs = systemClock.monotonicMs() - 10_000;
+  for (const [app, part] of Object.entries(saved)) source.link.subscribe(app, true, { part, atMs, staleSinceMs: atMs });
   const view = new View({ clock: systemClock, config: defaultViewConfig, source });
   onTestFinished(() => [view, source].forEach((it) => it.close()));
   return new PlacementFinder({
@@ -124,4 +127,21 @@ test("an app without endpoints is found in its own region before the index lists
   const here = finder([await router(404, { ...found, app: "new", result: "absent" })]);
   const placement = await here.find({ app: "new", isEverywhere: false, query });
   expect(placement).toMatchObject({ result: "found", regions: [{ instances: [{ id: "m3" }] }], endpoints: [] });
+});
+
+test.each([
+  ["index", undefined],
+  ["region", []],
+] as const)("without routers, a region without machines from the %s gives the endpoints %o", async (source, listed) => {
+  const regions = [{ region: "fra", class: "serving", grade: "fresh", ageMs: 5, source, instances: [] }] as const;
+  const here = finder([await router(503, stopping)], { there: { regions, missing: [] } });
+  const { result, endpoints } = await here.find({ app: "there", isEverywhere: false, query });
+  expect([result, endpoints]).toEqual(["found", listed]);
+});
+
+test("does not claim that no machine runs while the router's index is incomplete", async () => {
+  const regions = [{ ...inFra, instances: [{ id: "f", state: "stopped" }] }];
+  const here = finder([await router(200, { ...found, complete: false, regions })]);
+  const { result, endpoints } = await here.find({ app: "there", isEverywhere: false, query });
+  expect([result, endpoints]).toEqual(["found", undefined]);
 });

@@ -52,7 +52,7 @@ interface PlacementFinderOptions {
 }
 
 /** How much of the fleet a lookup has covered. */
-type Coverage = Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "expectsNoOtherRegion">;
+type Coverage = Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "hasPartialMap" | "expectsNoOtherRegion">;
 type OutageStatus = Pick<PlacedRegion, "contact" | "minority">;
 
 export class PlacementFinder {
@@ -181,8 +181,10 @@ export class PlacementFinder {
     );
     if (regions.length === 0) return response;
     // The regions may have changed, so the router's endpoint list is dropped and computed again.
-    const { endpoints: _routerEndpoints, ...rest } = response;
-    return { ...rest, ...this.#build(app, regions, response, options) };
+    const { endpoints: routerEndpoints, ...rest } = response;
+    // A router that withholds the list, although it names no missing region, cannot rule out further regions.
+    const hasPartialMap = routerEndpoints === undefined && !response.complete && response.missing.length === 0;
+    return { ...rest, ...this.#build(app, regions, { ...rest, hasPartialMap }, options) };
   }
 
   #fromLastKnown(app: string, options: ResolveOptions, reason: string): Placement {
@@ -191,7 +193,7 @@ export class PlacementFinder {
     // The view sets `expectsNoOtherRegion` only once it has noticed that the routers are down.
     const expectsNoOtherRegion = snapshot?.hasPartialMap === false || snapshot?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
-    return this.#build(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
+    return this.#build(app, regions, { complete: false, missing, hasPartialMap: true, expectsNoOtherRegion }, options);
   }
 
   /** Returns the known regions that the client's `options` allow. `reason` says why there is no newer data. */
@@ -220,11 +222,11 @@ export class PlacementFinder {
   /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */
   #build(app: string, foundIn: readonly PlacedRegion[], coverage: Coverage, options: ResolveOptions = {}): Placement {
     const { region, rules, view } = this.#options;
-    const { missing, expectsNoOtherRegion } = coverage;
+    const { missing, hasPartialMap = false, expectsNoOtherRegion } = coverage;
     const ordered = nearestFirst(foundIn, options.near ?? region, (it) => view.regions.get(it));
     const regions = ordered.map((it) => withAtMostMachines(it, INSTANCES_MAX, rules));
     const placement = placementOf(app, regions, missing, coverage.complete);
-    return withEndpoints({ placement, expectsNoOtherRegion }, options, {
+    return withEndpoints({ placement, hasPartialMap, expectsNoOtherRegion }, options, {
       rules,
       places: view.regions,
       ownRegion: region,

@@ -79,14 +79,16 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
 
 /**
  * After a stall, Node may read its sockets before it runs its timers. Lookups would then be served before the agent has
- * noticed that its replica is stale. Timers fire in the order in which they expire, so a new one runs after those jobs.
+ * noticed that its replica is stale. A new timer alone could overtake those jobs, because Node runs timers of equal
+ * duration together. An immediate that is set from that timer runs after all of them.
  */
 function afterOverdueJobs(listener: RequestListener): RequestListener {
   return (request, response) => {
     if (request.method !== "GET" || !hasOverdueJobs()) return listener(request, response);
-    setTimeout(() => {
+    const serve = (): void => {
       if (!request.socket.destroyed) listener(request, response);
-    });
+    };
+    setTimeout(() => setImmediate(serve));
   };
 }
 

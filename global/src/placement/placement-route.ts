@@ -24,6 +24,8 @@ import type { RouterDriver } from "./router-driver.js";
 const PREPARED_BYTES_MAX = 64 << 20;
 /** A `RevalidatedEntry` also holds the objects from which its text was made, which take about twice the text's size. */
 const REVALIDATED_SIZE_FACTOR = 3;
+/** The reports and closures of an entry, which outweigh the text of a small app. */
+const ENTRY_OVERHEAD_BYTES = 1024;
 
 /** A cached response that is served without asking the regions. */
 interface MaxAgeEntry {
@@ -51,7 +53,7 @@ export function addPlacementRoute(
 ): DirectRoute {
   const byUrl = new LRUCache<string, MaxAgeEntry | RevalidatedEntry>({
     maxSize: PREPARED_BYTES_MAX,
-    sizeCalculation: (entry, url) => url.length + entryBytes(entry),
+    sizeCalculation: (entry, url) => ENTRY_OVERHEAD_BYTES + url.length + entryBytes(entry),
   });
 
   // The normal route serves the first request for a URL, and fills the cache.

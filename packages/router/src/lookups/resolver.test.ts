@@ -66,6 +66,18 @@ test.each(Object.entries(CHANGES))("a repeated request equals a first one if %s 
   expect(ageless(await repeated())).not.toEqual(ageless(earlier));
 });
 
+test("a machine that moves while a repeated request waits for a frozen region is not missed", async () => {
+  fleet.place("syd", "web", "s");
+  await fleet.clock.run(5000);
+  const earlier = await request()();
+  fleet.set("frozen", "syd-1");
+  const repeated = request(earlier);
+  await fleet.clock.run(500);
+  fleet.place("iad", "web", "i", "f");
+  fleet.place("fra", "web");
+  expect(idsOf(await repeated())).toContain("f");
+});
+
 test("a repeated request for an unhealthy app searches a region as soon as its routes are in doubt", async () => {
   for (const region of ["iad", "fra"]) fleet.put(region, "web", [{ id: region, state: "stopped" }]);
   const routes = fleet.fib.lookup("web");

@@ -95,6 +95,7 @@ export class Resolver {
     const { source, view } = this.#options;
     const { app, options, done, earlier, reports } = request;
     const lookup = new Lookup(source.plan(app, options), "rows", this.#options);
+    discardIfOvertaken(reports, lookup.plan);
     // The subscription keeps the app's machines in case a region becomes unreachable.
     const snapshot = lookup.plan.asks.length === 0 ? undefined : view.subscribeIfPossible(app);
     const isPlanValid = snapshot && this.#planCheck(snapshot);
@@ -200,6 +201,19 @@ export class Resolver {
       return ages.every((ageMs) => ageMs <= keptMaxMs) ? ages : undefined;
     };
   }
+}
+
+/**
+ * The reports of a failed confirmation are older than the plan. If the app has left a region meanwhile, its machines may
+ * have moved to one that has already reported. The regions that responded are then asked again, as they are after a
+ * restore.
+ */
+function discardIfOvertaken(reports: Map<string, Report>, { asks }: Plan): void {
+  const isOvertaken = [...reports].some(
+    ([region, { part }]) =>
+      !asks.some((ask) => ask.region === region && ask.generation <= (part?.generation ?? Infinity)),
+  );
+  if (isOvertaken) for (const [region, { part }] of reports) if (part !== undefined) reports.delete(region);
 }
 
 function reportOf(result: AskResult<RegionPart>, nowMs: number): Report {

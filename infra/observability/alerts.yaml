@@ -220,7 +220,7 @@ groups:
         annotations:
           summary: "An agent is reporting a problem: {{ $labels.fault }}."
           description: >-
-            Run `patina status` for details and a suggested fix. See ops/guide/operate/monitoring.md#findings for all
+            Run `patina status` for details and a suggested fix. See ops/guide/reference/findings.md for all
             problems and warnings.
 
       # Without this alert, a setup fault would go unnoticed until it affected a restart, a restore, the recovery from a
@@ -233,7 +233,7 @@ groups:
         annotations:
           summary: "An agent is reporting a warning: {{ $labels.fault }}."
           description: >-
-            Run `patina status` for details and a suggested fix. See ops/guide/operate/monitoring.md#findings for all
+            Run `patina status` for details and a suggested fix. See ops/guide/reference/findings.md for all
             problems and warnings.
 
       # Every router reports the same count, so `max` combines them into one alert. An app whose machines were stopped

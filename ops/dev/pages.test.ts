@@ -112,3 +112,16 @@ test("only the two tutorials in a clone use npx, which elsewhere runs a stranger
   const usingNpx = printed.filter((file) => read(file).includes("npx patina "));
   expect(usingNpx).toEqual(["README.md", "ops/guide/first-steps.md"]);
 });
+
+test.each([
+  "guide/integrate/xds.md",
+  "guide/operate/keys.md",
+  "guide/operate/monitoring.md#findings",
+  "guide/operate/regions.md#retiring-a-region",
+  "guide/operate/sizing.md",
+  "guide/operate/upgrading.md#enforcing-access",
+  "guide/reference/errors.md",
+  ...["copied-node", "damaged-checkpoint", "lost-bucket", "lost-node", "lost-region"].map((it) => `runbooks/${it}.md`),
+])("installed alerts can still link to %s", (target) => {
+  expect(exists(`ops/${target}`)).toBe(true);
+});

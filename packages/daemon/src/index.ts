@@ -11,6 +11,7 @@ export { addressSchema } from "./config/network-sections.js";
 export { Daemon } from "./daemon.js";
 export { Datagrams } from "./io/datagrams.js";
 export { Streams } from "./io/streams.js";
+export { timeHeaderOf } from "./io/time-question.js";
 export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.js";
 export { Maintenance } from "./maintenance/maintenance.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";

@@ -13,6 +13,7 @@ export class RoundSchedule {
   #uncertainPauseMs: number = PAUSE_MS.min;
   /** On a suspended host, both the wall clock and the monotonic clock stop, so only other members can tell the time. */
   #mayHaveBeenSuspended = false;
+  #hasSynced = false;
   #lastIncarnation: number | undefined;
   #fault: ClockFault["kind"] | undefined;
 
@@ -35,6 +36,12 @@ export class RoundSchedule {
   /** Makes a round due immediately, unless the time is settled. */
   resetBackoff(): void {
     this.#uncertainPauseMs = 0;
+  }
+
+  /** The first sync shows that a member can be asked. Later ones come every second, and must not defeat the backoff. */
+  noteSynced(): void {
+    if (!this.#hasSynced) this.resetBackoff();
+    this.#hasSynced = true;
   }
 
   suspectSuspension(): void {

@@ -88,14 +88,16 @@ export class Timekeeper {
   #checkClockOnClusterEvents(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
-      const hasMemberToAsk = isMemberUp || event.kind === "synced";
       if (event.kind === "clock-ahead") {
         // A peer's writes seem to come from the future. This host may be a virtual machine that was suspended, and
         // whose clock stood still meanwhile. After a long suspension, this event is the only sign of that.
         this.#schedule.suspectSuspension();
         this.#checkClock(parts);
-      } else if (hasMemberToAsk) {
+      } else if (isMemberUp) {
         this.#schedule.resetBackoff();
+        this.#checkClock(parts);
+      } else if (event.kind === "synced") {
+        this.#schedule.noteSynced();
         this.#checkClock(parts);
       }
     });

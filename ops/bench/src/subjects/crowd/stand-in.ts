@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { ClusterId, NodeId } from "@patina/base";
-import { Datagrams, Streams } from "@patina/daemon";
+import { Datagrams, Streams, timeHeaderOf } from "@patina/daemon";
 import { decodeFrame, defaultGossipConfig, encodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import {
   decodeDatagram,
@@ -83,6 +83,11 @@ export class StandIn {
       onFlushed: () => undefined,
       onClosed: (stream: string) => this.#onClosed(stream),
       onRefused: () => undefined,
+      tellTime: () => {
+        const { wallMs, monotonicMs } = systemNow();
+        const offsetMs = wallMs - monotonicMs;
+        return timeHeaderOf(this.member.nodeId, { clockOffsetMs: offsetMs, trustedOffsetMs: offsetMs });
+      },
     };
     this.#streams = await Streams.open(this.member.address, events, credentials);
   }

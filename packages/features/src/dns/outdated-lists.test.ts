@@ -18,8 +18,10 @@ async function askAfterStall() {
   const worker = await tiers.atWorker({}, { nowMs: () => agent.nowMs, isCatchingUp });
   await worker.find("web");
   agent.nowMs += 25_000;
-  const answer = worker.find("web");
-  await expect.poll(() => agent.checks).toBeGreaterThan(2);
+  let isAnswered = false;
+  const answer = worker.find("web").finally(() => (isAnswered = true));
+  await expect.poll(() => isAnswered || agent.checks > 2).toBe(true);
+  expect(isAnswered, "the query was answered from the old lists").toBe(false);
   return { agent, tiers, answer };
 }
 

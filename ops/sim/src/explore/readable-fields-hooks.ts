@@ -2,7 +2,7 @@
 import type { LoadHook } from "node:module";
 
 const PURE =
-  /\/(packages\/(replication|gossip|base|publisher|placement)\/dist\/|ops\/sim\/dist\/tiers\/global\/index-table).*\.js$/;
+  /\/(packages\/(replication|gossip|base|publisher|placement|router)\/dist\/|ops\/sim\/dist\/tiers\/global\/index-table).*\.js$/;
 
 export const load: LoadHook = async (url, context, next) => {
   const loaded = await next(url, context);

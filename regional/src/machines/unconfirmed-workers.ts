@@ -22,7 +22,7 @@ export class UnconfirmedWorkers {
     this.#availability = availability;
   }
 
-  /** Re-evaluates all workers. Call it every second, and whenever a worker goes down or returns. */
+  /** Re-evaluates all workers. Call it every second, and whenever a worker goes down, returns or catches up. */
   refresh(): void {
     const { freshness, database, replica, log } = this.#daemon;
     const names = database.workers.all();

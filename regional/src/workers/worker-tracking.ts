@@ -52,6 +52,11 @@ export class WorkerTracking {
     daemon.onEvent(({ kind }) => {
       if (kind === "synced") queueMicrotask(() => this.ownName.tick());
     });
+    // A returning worker has already waited up to a second to be measured, and must not wait for a tick as well.
+    daemon.onEvent((event) => {
+      const hasCaughtUp = event.kind === "freshness" && event.freshness.late.size < event.before.late.size;
+      if (hasCaughtUp) this.#unconfirmed.refresh();
+    });
     daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
     watchOwnHostFindings(daemon, this.availability, this.ownName, this.#ownRemoval);

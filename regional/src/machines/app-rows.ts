@@ -15,7 +15,9 @@ import {
   groupsOf,
   type Instance,
   isStarted,
+  NEEDED_VALUE_BYTES_MAX,
   STATE,
+  withoutLongValues,
 } from "./instances.js";
 
 /** No single app may exceed these two limits. */
@@ -32,7 +34,7 @@ const WITH_DESTROYED_MAX = 1000;
  * In a shortened row, a value above its limit becomes NULL. The limit `needed` applies to the key, `id` and `tags`,
  * which endpoint lists need. The limit `usual` applies to all other columns.
  */
-const SHORT_BYTES = { usual: 300, needed: 16 << 10 };
+const SHORT_BYTES = { usual: 300, needed: NEEDED_VALUE_BYTES_MAX };
 const DESTROYED = "destroyed";
 const AND_NOT_DESTROYED = ` AND ${STATE} IS NOT '${DESTROYED}'`;
 
@@ -212,15 +214,13 @@ export function idOf(table: string, key: readonly SqlValue[]): string {
 
 /** Selects each row's columns, followed by its key. For example: `SELECT *, "id" FROM "machines" WHERE "app" = ?`. */
 function selectAppRows(database: RowSource, group: Group, isShortened: boolean): string {
-  const columns = isShortened ? group.columns.map((name) => shortenedColumn(group, name)).join() : "*";
+  const columns = isShortened ? withoutLongValues(group.columns, (name) => shortBytesOf(group, name)) : "*";
   return `SELECT ${columns}, ${group.key.map(quoteName).join()} ${fromWhereAppSql(database, group.table)}`;
 }
 
-/** Returns SQL that replaces a long value with NULL. SQLite knows a value's length without reading the value. */
-function shortenedColumn(group: Group, name: string): string {
-  const isNeeded = group.key.includes(name) || ["id", "tags"].includes(name);
-  const maxBytes = isNeeded ? SHORT_BYTES.needed : SHORT_BYTES.usual;
-  return `iif(octet_length(${quoteName(name)}) > ${maxBytes}, NULL, ${quoteName(name)})`;
+function shortBytesOf(group: Group, column: string): number {
+  const isNeeded = group.key.includes(column) || ["id", "tags"].includes(column);
+  return isNeeded ? SHORT_BYTES.needed : SHORT_BYTES.usual;
 }
 
 function countNotDestroyed(database: RowSource, groups: readonly Group[], app: string): number {

@@ -7,11 +7,12 @@ import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { machinesOn } from "../workers/worker-rows.js";
 import { listInstances, scanInstances } from "./instances.js";
 
 const SCHEMA = `
 -- @app app
-CREATE TABLE machines (zone TEXT NOT NULL, id INTEGER NOT NULL, app TEXT NOT NULL DEFAULT '', state TEXT, PRIMARY KEY (zone, id));
+CREATE TABLE machines (zone TEXT NOT NULL, id INTEGER NOT NULL, app TEXT NOT NULL DEFAULT '', state TEXT, worker TEXT, meta TEXT, PRIMARY KEY (zone, id));
 -- @app owner
 CREATE TABLE volumes (id TEXT NOT NULL PRIMARY KEY, owner TEXT NOT NULL DEFAULT '');`;
 const STATES = ["started", "stopped", null] as const;
@@ -84,4 +85,18 @@ test.each([0, 1, 3, 4, 10])("a scan of %i machines has the rows of the list, in 
   const sorted = (rows: readonly object[]): string[] => rows.map((row) => JSON.stringify(row)).sort();
   expect(sorted(pages.flat())).toEqual(sorted(listInstances(database, app, 100).machines));
   expect(pages.length).toBe(Math.max(1, Math.ceil(count / 3) + Math.ceil((count >> 1) / 3)));
+});
+
+test("the census and a worker's report do not read long values", () => {
+  const rows = ["short", "x".repeat(1_000_000)].map((meta, n) => ({
+    table: "machines",
+    values: { zone: "long", id: BigInt(n), app: "long", state: "started", worker: "iad-1", meta },
+  }));
+  expect(database.commit([{ kind: "rows", rows }], 1)[0]?.ok).toBe(true);
+  const shortened = [
+    { id: 0, state: "started", meta: "short" },
+    { id: 1, state: "started", meta: null },
+  ];
+  for (const pageRows of [1, 2]) expect([...scanInstances(database, "long", pageRows)].flat()).toMatchObject(shortened);
+  expect(machinesOn(database, "iad-1", 2).found.map(({ row }) => row)).toMatchObject(shortened);
 });

@@ -24,6 +24,8 @@ const STARTED = "started";
 const LIMIT = "LIMIT ? + 0";
 /** A page ends with the first row that takes it to this size. */
 const PAGE_BYTES_MAX = 8 << 20;
+/** Room for any value that decides a machine's health or endpoint, such as its tags. */
+export const NEEDED_VALUE_BYTES_MAX = 16 << 10;
 
 /** Rows of one table that are listed together. They are sorted by key only if they overflow the page. */
 export interface Group {
@@ -143,8 +145,8 @@ function fillPage({ key, columns }: Group, candidates: Iterable<readonly SqlValu
   return { rows, bytes, resumeAfter: undefined };
 }
 
-function selectByKey(table: string, key: readonly string[]): string {
-  return `SELECT * FROM ${quoteName(table)} WHERE (${key.map(quoteName).join()}) = (${key.map(() => "?").join()})`;
+function selectByKey(table: string, key: readonly string[], selected = "*"): string {
+  return `SELECT ${selected} FROM ${quoteName(table)} WHERE (${key.map(quoteName).join()}) = (${key.map(() => "?").join()})`;
 }
 
 function countRemaining(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {
@@ -179,9 +181,9 @@ function parseCursor(token: string, groups: number): Cursor {
 }
 
 /**
- * Yields all machines of an app in no particular order, in at least one page. It reads the keys only once, which is
- * cheaper than `listInstances`, where each page sorts and counts all remaining rows. A machine that is added between
- * two pages is left out.
+ * Yields all machines of an app without their long values, in no particular order and in at least one page. It reads
+ * the keys only once, which is cheaper than `listInstances`, where each page sorts and counts all remaining rows. A
+ * machine that is added between two pages is left out.
  */
 export function* scanInstances(database: ReplicatedDatabase, app: string, pageRows: number): Generator<Instance[]> {
   let page: Instance[] = [];
@@ -189,19 +191,30 @@ export function* scanInstances(database: ReplicatedDatabase, app: string, pageRo
     const keyColumns = database.apps.keyColumns(table).map(quoteName).join();
     const fromAppRows = fromWhereAppSql(database, table);
     const keys = database.read(`SELECT ${keyColumns} ${fromAppRows}`, [app]);
-    const rowByKeySql = selectByKey(table, database.apps.keyColumns(table));
     for (let first = 0; first < keys.length; first += pageRows) {
       // A page is yielded only when another follows. The last page, which may be empty, is yielded after the loops.
       if (page.length > 0) yield page;
+      const columns = database.columns(table);
+      const selected = withoutLongValues(columns);
+      const rowByKeySql = selectByKey(table, database.apps.keyColumns(table), selected);
       const rows =
         keys.length <= pageRows
-          ? database.read(`SELECT * ${fromAppRows}`, [app])
+          ? database.read(`SELECT ${selected} ${fromAppRows}`, [app])
           : keys.slice(first, first + pageRows).flatMap((key) => database.read(rowByKeySql, key));
-      const columns = database.columns(table);
       page = rows.map((row) => instanceOf(columns, row));
     }
   }
   yield page;
+}
+
+/** Selects the columns, with NULL for each long value. SQLite knows a value's length without reading the value. */
+export function withoutLongValues(
+  columns: readonly string[],
+  bytesMaxOf: (column: string) => number = () => NEEDED_VALUE_BYTES_MAX,
+): string {
+  return columns
+    .map((name) => `iif(octet_length(${quoteName(name)}) > ${bytesMaxOf(name)}, NULL, ${quoteName(name)})`)
+    .join();
 }
 
 export function instanceOf(columns: readonly string[], row: readonly SqlValue[]): Instance {

@@ -3,7 +3,7 @@
  * several machine tables, so each query covers all those that have a worker column.
  */
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { type Instance, instanceOf, STATE } from "../machines/instances.js";
+import { type Instance, instanceOf, STATE, withoutLongValues } from "../machines/instances.js";
 import { workerColumn } from "../machines/machines.js";
 
 interface WorkerTable {
@@ -30,7 +30,7 @@ export function machineCounts(database: ReplicatedDatabase): Map<string, number>
   return counts;
 }
 
-/** Reads up to `limit` of a worker's machines. Within each table, started machines come first. */
+/** Reads up to `limit` of a worker's machines, without their long values. In each table, started machines come first. */
 export function machinesOn(
   database: ReplicatedDatabase,
   worker: string,
@@ -44,7 +44,7 @@ export function machinesOn(
     const order = columns.includes(STATE) ? `ORDER BY ${STATE} IS NOT 'started'` : "";
     total += Number(database.read(`SELECT count(*) ${from}`, [worker])[0]?.[0]);
     // With a bare parameter as the limit, SQLite would recompile the statement on every run, hence the `+ 0`.
-    for (const values of database.read(`SELECT * ${from} ${order} LIMIT ? + 0`, [
+    for (const values of database.read(`SELECT ${withoutLongValues(columns)} ${from} ${order} LIMIT ? + 0`, [
       worker,
       BigInt(limit - found.length),
     ])) {

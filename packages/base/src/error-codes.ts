@@ -199,7 +199,7 @@ export const ERRORS = {
     means: "A restore would replace existing data.",
     remedy: "Add `--replace`, which keeps the old directory under another name." },
   "member-evicted": { http: 500, exit: EXIT.failed,
-    means: "An agent of version 0.1.0 exited because its cluster had evicted it.",
+    means: "An agent of an earlier release exited because its cluster had evicted it.",
     remedy: "Upgrade the agent before you start it again, so that it keeps its database." },
   "member-outlived": { http: 500, exit: EXIT.failed,
     means: "The cluster has seen a later start of this node, because a copy of the node ran or the host's clock was set back.",

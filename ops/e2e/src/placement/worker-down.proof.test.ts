@@ -33,8 +33,8 @@ const numbersOf = (hosts: readonly string[]): string =>
     .join();
 const hostsIn = ({ endpoints = [] }: Listed): string => numbersOf(endpoints.map(({ host }) => host));
 
-async function placed(): Promise<string> {
-  return hostsIn(await fleet.client("global-1").request<Listed>("/v1/apps/web/placement", { accept: [404, 503] }));
+async function placed(at = "global-1"): Promise<string> {
+  return hostsIn(await fleet.client(at).request<Listed>("/v1/apps/web/placement", { accept: [404, 503] }));
 }
 
 async function inDns(): Promise<string> {
@@ -72,6 +72,8 @@ test("a worker that is frozen loses its machines within 15 s, and has them back 
   // The DNS may repeat an answer for the five seconds that resolvers may cache it, too.
   expectWithin(2000, await until("its machine is back", async () => watched === all && (await placed()) === all));
   await until("the DNS has it", async () => (await inDns()) === all);
+  // Each agent confirms the return in its own round, and the next test makes the router ask all of them.
+  for (const n of ALL) await until(`iad-${n} has it`, async () => (await placed(`iad-${n}`)) === all);
   over.abort();
   await following;
 });

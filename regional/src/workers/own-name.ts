@@ -63,7 +63,11 @@ export class OwnName {
     // The second is that the name is not recorded yet. If the disk rejects writes, return no refusal, so that the
     // caller's write fails with the disk's own error.
     if (this.#daemon.replica.is("unwritable")) return undefined;
-    return new AppError("not-ready", this.#recordingMessage, { hint: "Try again in a moment." });
+    if (this.#daemon.replica.may("update-records"))
+      return new AppError("not-ready", this.#recordingMessage, { hint: "Try again in a moment." });
+    return new AppError("not-ready", `this agent must catch up with its region before it can write as ${this.#name}`, {
+      hint: "Try again in a moment. If this continues, its /readyz says what it is waiting for.",
+    });
   }
 
   /** The error that says that another host holds the name, or undefined if no other host does. */

@@ -89,7 +89,7 @@ test.each([2, YEAR_HOURS])(
       await expectFinding(newcomer, "rows that the cluster may be missing were saved");
       expect(await aheadMsAt(fleet, newcomer)).toBeLessThan(1000);
       expect(salvageAt(newcomer)).toContain("held-back");
-      await outputOf(fleet.patina("salvage", "dismiss", "--region", "iad"));
+      await outputOf(fleet.patina("salvage", "dismiss", "--region", "iad", "--agent", newcomer.name));
 
       ahead.command = agentCommand(ahead.role, ahead.config, fleet.installed);
       ahead.launch();

@@ -288,6 +288,7 @@ export const PLANTED = [
     from: "if (!pending.inTurns ||",
     to: "if (true ||",
     test: "packages/backup/src/restoring/generation-watch.test.ts",
+    complaint: /expected \[ 'turn', 'exit' \]/,
   },
   ...PLANTED_IN_CLUSTERS,
   ...PLANTED_IN_OLD_COPIES,

@@ -48,12 +48,13 @@ export class BugCopy {
 
   /** Child processes and other packages run the compiled file, so that is written too. */
   #write(file: string, source: string): void {
+    writeFileSync(join(this.dir, file), source);
+    if (!file.endsWith(".ts")) return;
     const { code, errors } = transformSync(file, source, {
       tsconfig: false,
       typescript: { onlyRemoveTypeImports: true },
     });
     if (errors.length > 0) throw new Error(`${file} does not compile with the bug`, { cause: errors[0] });
-    writeFileSync(join(this.dir, file), source);
     writeFileSync(join(this.dir, file.replace("/src/", "/dist/").replace(/\.ts$/, ".js")), code);
   }
 }

@@ -170,15 +170,22 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     const files = {
       [file]: "export const sum: number = 1 + 2;",
       "packages/a/dist/sum.js": "export const sum = 1 + 2;",
-      [checker]: `import { sum } from "../dist/sum.js"; test("adds", () => expect(sum).toBe(3));`,
+      "ops/sum.sh": "echo $((1 + 2))",
+      [checker]: `import { sum } from "../dist/sum.js"; test("adds", () => expect(sum).toBe(3));
+        test("has a script", () => expect(fs.readFileSync("ops/sum.sh", "utf8")).toContain("+"));`,
     };
     const repository = new Repository(files, [
       { ...bug, name: "wrong", to: "1 - 2" },
+      { ...bug, name: "in a script", file: "ops/sum.sh", to: "1 - 2" },
       { ...bug, name: "harmless", to: "2 + 1" },
     ]);
     const baselinesOf = async (...args: string[]) => (await repository.proof(...args)).out.match(/^baseline/gm)?.length;
     expect([await baselinesOf(), await baselinesOf()]).toEqual([1, undefined]);
-    expect(repository.outcomes).toMatchObject({ "bug: wrong": "passed", "bug: harmless": "failed" });
+    expect(repository.outcomes).toMatchObject({
+      "bug: wrong": "passed",
+      "bug: in a script": "passed",
+      "bug: harmless": "failed",
+    });
     expect(repository.git("diff")).toBe("");
     repository.write(checker, repository.read(checker).replace("toBe(3)", "toBe(4)"));
     repository.commit();

@@ -17,6 +17,7 @@ import { Scratch, scrubbed } from "../testing/scratch-database.js";
 /** `PATINA_PROOF=20 npm test -- proof/crash` kills twenty times as often. */
 const KILLS = sized(8, 48) * Number(process.env["PATINA_PROOF"] ?? 1);
 const LINES_MAX = 60;
+const KILL_MS_MAX = 60_000;
 /** The built program, since a child process cannot run TypeScript. */
 const WRITER = join(import.meta.dirname, "../../dist/testing/crash-writer.worker.js");
 
@@ -51,7 +52,7 @@ async function killedWriter(path: string, seed: number, lines: number): Promise<
 
 test(
   `${KILLS} processes killed at random keep acknowledged writes and whole versions, and the next process goes on`,
-  { timeout: 0 },
+  { timeout: KILLS * KILL_MS_MAX },
   async () => {
     const rng = new Rng(7);
     const path = scratch.newPath();

@@ -223,6 +223,17 @@ groups:
             Run `patina status` for details and a suggested fix. See ops/guide/reference/findings.md for all
             problems and warnings.
 
+      - alert: PatinaLeaseExpired
+        expr: patina_conditions{finding="expired-lease"} > 0
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: A scheduler has stopped renewing its lease.
+          description: >-
+            The scheduler's machines on this worker count as unhealthy. Start the scheduler, or delete its rows if it is
+            permanently gone. See ops/guide/use/client.md.
+
       # Without this alert, a setup fault would go unnoticed until it affected a restart, a restore, the recovery from a
       # lost host, or a client.
       - alert: PatinaSetupFault

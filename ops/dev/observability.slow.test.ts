@@ -36,6 +36,7 @@ const FAULTS: Readonly<Record<string, readonly [string, string, string]>> = {
   PatinaSecurityFilesBad: ["patina_security_files_good{}", "1+0", "0+0"],
   PatinaCutOff: ["patina_peers_reachable{}", "2+0", "0+0"],
   PatinaProblem: ['patina_findings{fault="salvaged-rows",level="problem"}', "0+0", "1+0"],
+  PatinaLeaseExpired: ['patina_conditions{finding="expired-lease",severity="problem"}', "0 1 0+0", "1+0"],
   PatinaSetupFault: ['patina_findings{fault="silent-seeds",level="warning"}', "0+0", "1+0"],
   PatinaAppDown: ["patina_down_apps{}", "0 1 0+0", "1+0"],
   PatinaAppFails: ["patina_failing_apps{}", "0 1 0+0", "1+0"],

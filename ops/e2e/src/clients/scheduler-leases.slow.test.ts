@@ -62,6 +62,7 @@ test("the example's rows stop passing when it is killed, and pass when it return
   for (const host of [worker, router]) await expectPassing(host, others);
   expect(await machineIds(worker)).toEqual([...first.ids, ...others].sort());
   await expect.poll(async () => findingsOf(worker), SOON).toContain("the lease web-scheduler has expired");
+  expect(await worker.metric("patina_conditions", 'finding="expired-lease"')).toBe(1);
   const status = await fleet.patina("status");
   expect(status.status).toBe(EXIT.findings);
   expect(status.stdout).toContain("patina workers release --region iad iad-1 web-scheduler");

@@ -67,6 +67,15 @@ test("members that look alive, but are behind the same cut, do not count for the
   expect(evicted()).toEqual([5]);
 });
 
+test.each([2, 3])("one member of %i does not become the only voter by suspecting the others", (count) => {
+  const { round, voters, missed, evicted } = region(count);
+  const others = [2, 3].slice(0, count - 1);
+  for (const n of others) missed.add(n);
+  for (const ms of [0, 1000]) round(ms, others, "suspect");
+  for (const ms of [2000, 2000 + LONG_MS]) round(ms, []);
+  expect([voters(), evicted()]).toEqual([[1, ...others], []]);
+});
+
 test("members that die one after the other count in no later majority", () => {
   const { round, evicted, voters, enlist } = region(3);
   for (let n = 4; n <= 9; n++) {

@@ -131,7 +131,10 @@ export class Eviction {
     if (mayBeDownOnlyFromHere) return undefined;
 
     const { members } = this.#database;
-    const hasMajority = hasHeardMajoritySince(absentSinceMs, attendance, seen);
+    // A suspect may keep sending frames. If those counted, two suspects would each supply the majority against the
+    // other, and a member that is cut off a moment later would regard itself as the whole cluster.
+    const silentSinceMs = Math.max(absentSinceMs, seen.heardOf.get(node) ?? -Infinity);
+    const hasMajority = hasHeardMajoritySince(silentSinceMs, attendance, seen);
     const hasLowestId = attendance.lowerIdCount === 0;
     if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return members.eviction(node);
 

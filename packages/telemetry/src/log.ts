@@ -114,7 +114,7 @@ function logOwnerConflict(log: Logger, event: Extract<AgentEvent, { kind: "fence
   else if (event.isOurs)
     log.warn(
       row,
-      "an accepted write was overwritten: the row has a new owner. Stop this worker's workload for that row",
+      "another agent has overwritten or deleted an accepted write. If the row has a new owner, stop this worker's workload for it",
     );
   else log.debug(row, "ignored a late write of a row's previous owner");
 }

@@ -195,7 +195,7 @@ test("each event has a log level: routine events are silent, a lost database is 
   expect(lines.map((it) => it.replace(/ \d+$/, ""))).toEqual([
     "info: member is suspect",
     "warn: a change could not be applied and was quarantined",
-    "warn: an accepted write was overwritten: the row has a new owner. Stop this worker's workload for that row",
+    "warn: another agent has overwritten or deleted an accepted write. If the row has a new owner, stop this worker's workload for it",
     "debug: ignored a late write of a row's previous owner",
     "warn: two workers claimed the same row at the same time",
     "error: this agent and a peer have the same versions but different rows",

@@ -19,6 +19,7 @@ const INSERT_FENCED = new SharedStatement(
 const TRIM_FENCED = new SharedStatement(
   "DELETE FROM _patina_fenced WHERE seq <= (SELECT max(seq) FROM _patina_fenced) - ?",
 );
+const DELETE_FENCED = new SharedStatement("DELETE FROM _patina_fenced WHERE tbl = ? AND key = ? AND epoch = ?");
 const INSERT_CONTESTED = new SharedStatement(
   "INSERT OR REPLACE INTO _patina_doubtful (tbl, key, epoch, owner, other) VALUES (?, ?, ?, ?, ?)",
 );
@@ -53,6 +54,10 @@ export class ConflictLog {
   recordFenced(db: Database, key: Uint8Array, { table, origin, version, owner, epoch }: FencedWrite): void {
     INSERT_FENCED.on(db).run(table, key, origin, version, owner ?? null, epoch);
     TRIM_FENCED.on(db).run(this.#recordsMax);
+  }
+
+  clearFenced(db: Database, table: string, key: Uint8Array, epoch: number): void {
+    DELETE_FENCED.on(db).run(table, key, epoch);
   }
 
   /** Records a contested row. Returns false if the same two claims in the same epoch were already on record. */

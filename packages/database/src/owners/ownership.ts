@@ -68,11 +68,13 @@ export class Owners {
   }
 
   /** Stores the ownership mark of a local write. After a new epoch or a deletion, the row is no longer contested. */
-  noteWritten(db: Database, { rows, keyBytes, epoch, mark, beginsEpoch, state }: PendingRow): void {
+  noteWritten(db: Database, { rows, keyBytes, epoch, mark, beginsEpoch, state, asOwner }: PendingRow): void {
     const { name } = rows.table;
     this.marks.put(db, name, keyBytes, epoch, mark ?? NO_MARK);
     const isDeletion = state === undefined;
     if (beginsEpoch === true || isDeletion) this.conflictLog.clearContested(db, name, keyBytes);
+    // The worker has brought back a row that the region had dropped, so its scheduler must not stop that workload.
+    if (asOwner === true && !isDeletion) this.conflictLog.clearFenced(db, name, keyBytes, epoch);
   }
 
   /** Like `noteWritten`, for a replicated row that has replaced the local state. */

@@ -91,6 +91,17 @@ test("tombstones of claimed rows stay, and take no room from others", () => {
 
 const ownedBy = (worker: string): RowWrite[] => [{ table: "owned", values: { id: "m", worker } }];
 
+test("a row that has come back no longer counts as lost to another owner", () => {
+  write(host, [...ownedBy("w"), { table: "owned", values: { id: "claimed", worker: "w" } }]);
+  writeAlone(host, [{ table: "owned", values: { id: "claimed" }, deleted: true }], 2000);
+  write(other, [{ table: "owned", values: { id: "claimed", worker: "x" }, claim: true }]);
+  write(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")));
+  const lostKeys = () => host.owners.conflicts().fenced.flatMap(({ key }) => key);
+  expect(lostKeys()).toEqual(["claimed", "m"]);
+  write(host, rescues());
+  expect(lostKeys()).toEqual(["claimed"]);
+});
+
 test("a host takes back a drop that was meant for the key's former owner", () => {
   const mine = writeAlone(host, ownedBy("w"), 3000);
   write(other, ownedBy("x"), 2000);

@@ -27,6 +27,6 @@ export const PUBLISHER = {
   catchUpSliceMs: 15,
   /** The deadline of a request to a global agent. */
   answerMs: 2000,
-  /** The deadline of a large request or response is extended by the time that its bytes take at this rate. */
+  /** A deadline is extended by the time that all unfinished requests and responses take at this rate. */
   slowestBytesPerSecond: 20_000,
 } as const;

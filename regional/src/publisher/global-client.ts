@@ -42,6 +42,8 @@ const BYTES = { sum: 16, pageOfParts: 50_000 } as const;
 
 export class GlobalClient {
   readonly #options: GlobalClientOptions;
+  /** The size of the unfinished transfers. On a slow link, even a heartbeat waits behind them. */
+  #bytesInTransit = 0;
 
   constructor(options: GlobalClientOptions) {
     this.#options = options;
@@ -55,7 +57,9 @@ export class GlobalClient {
       generation,
       rows: rows.map(({ app, class: cls, highWater }) => ({ app, class: cls ?? null, high_water: String(highWater) })),
     };
-    await this.#client(to, Buffer.byteLength(JSON.stringify(body))).call(API.publish, { body });
+    await this.#transfer(to, Buffer.byteLength(JSON.stringify(body)), async (client) =>
+      client.call(API.publish, { body }),
+    );
   }
 
   async heartbeat(to: number, { highWater, ...beat }: Heartbeat): Promise<void> {
@@ -84,28 +88,38 @@ export class GlobalClient {
   /** Reads a checksum for each of `count` parts of the region's index rows. An audit then reads those that differ. */
   async readSums(to: number, count: number): Promise<IndexSums> {
     const query = { region: this.#options.region, count };
-    return this.#client(to, count * BYTES.sum).call(API.sumPlacements, { query });
+    return this.#transfer(to, count * BYTES.sum, async (client) => client.call(API.sumPlacements, { query }));
   }
 
   /**
    * Reads the wanted parts of the index, page by page. Rows that change meanwhile may appear in their old or new state.
    */
   async readIndex(to: number, { count, wanted }: IndexParts): Promise<IndexedRow[]> {
-    const client = this.#client(to, BYTES.pageOfParts);
     const selection = { region: this.#options.region, count, wanted: wanted.join(".") };
     const rows: IndexedRow[] = [];
-    for (let cursor = {}; ;) {
-      const page = await client.call(API.listPlacementParts, { query: { ...selection, ...cursor } });
-      for (const row of [...(page.withdrawn ?? []), ...page.rows]) rows.push(indexedRowOf(row));
-      if (page.next === null) return rows;
-      cursor = { after: page.next };
+    return this.#transfer(to, BYTES.pageOfParts, async (client) => {
+      for (let cursor = {}; ;) {
+        const page = await client.call(API.listPlacementParts, { query: { ...selection, ...cursor } });
+        for (const row of [...(page.withdrawn ?? []), ...page.rows]) rows.push(indexedRowOf(row));
+        if (page.next === null) return rows;
+        cursor = { after: page.next };
+      }
+    });
+  }
+
+  async #transfer<T>(to: number, bytes: number, send: (client: PatinaClient) => Promise<T>): Promise<T> {
+    this.#bytesInTransit += bytes;
+    try {
+      return await send(this.#client(to));
+    } finally {
+      this.#bytesInTransit -= bytes;
     }
   }
 
-  /** Creates a client whose timeout leaves time to transfer `bytes` over a slow network. */
-  #client(to: number, bytes = 0): PatinaClient {
+  /** Creates a client whose timeout leaves time to finish all transfers over a slow network. */
+  #client(to: number): PatinaClient {
     const { apis, sign } = this.#options;
-    const timeoutMs = PUBLISHER.answerMs + Math.ceil((1000 * bytes) / PUBLISHER.slowestBytesPerSecond);
+    const timeoutMs = PUBLISHER.answerMs + Math.ceil((1000 * this.#bytesInTransit) / PUBLISHER.slowestBytesPerSecond);
     return new PatinaClient(must(apis()[to], "a global agent"), { timeoutMs, sign, cluster: GLOBAL_CLUSTER });
   }
 }

@@ -196,11 +196,16 @@ class Year {
   async #skipTo({ day, kind, lasting }: Episode): Promise<void> {
     const days = day - this.#day;
     this.#day = day;
-    if (lasting === undefined) return passQuietly(this.#world, days, async () => this.#observers.untilRight());
-    await passDuring(this.#scene([lasting]), days, lasting);
-    await this.#audit();
-    // A worker that was removed has just written its rows again, and a lost region may lack the newest writes.
-    if (kind === "restore") await delay(DELAYS_MS.checkpoint);
+    if (lasting === undefined) await passQuietly(this.#world, days, async () => this.#observers.untilRight());
+    else {
+      await passDuring(this.#scene([lasting]), days, lasting);
+      await this.#audit();
+    }
+    if (kind !== "restore") return;
+    // An upload during a jump seems to take days, and is discarded. The loss must hit a backup that has recovered from
+    // that, and that has since had to save some writes by itself.
+    await patina(this.#world, "checkpoint", "create");
+    await delay(2 * DELAYS_MS.checkpoint);
   }
 
   /** Everything must be right again, and `status` must say so. */

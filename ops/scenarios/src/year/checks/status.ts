@@ -41,7 +41,9 @@ export class StatusCheck {
     const { status, stdout } = await fleet.patina("status", "-o", "json");
     this.#ranMs = monotonicMs();
     hurtApps.judge(stdout, fromMs);
-    if (status === 0) this.#green = { fromMs, toMs: this.#ranMs };
-    else if (isDue) this.alarms++;
+    // The command sees the end of an accident at once, whereas the lists need their usual delay. A later run judges those.
+    const isEndSpreading = verdicts.hasAccidentEndedBetween(fromMs - DELAYS_MS.change, this.#ranMs);
+    if (status === 0 && !isEndSpreading) this.#green = { fromMs, toMs: this.#ranMs };
+    if (status !== 0 && isDue) this.alarms++;
   }
 }

@@ -137,6 +137,10 @@ export class Verdicts {
     };
   }
 
+  hasAccidentEndedBetween(fromMs: number, toMs: number): boolean {
+    return [...this.#hitUntilMs.values()].some((endedMs) => endedMs >= fromMs && endedMs <= toMs);
+  }
+
   /** Whether the next region may get traffic although this one has healthy machines. */
   mayYield(region: string, askedMs: number): boolean {
     const isReturning = askedMs < (this.#returnsMs.get(region) ?? -Infinity);

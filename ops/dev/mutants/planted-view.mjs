@@ -266,7 +266,7 @@ export const PLANTED_VIEW = [
     file: `${VIEW}/link/receiver.ts`,
     from: 'end === "state" ? state : undefined',
     to: "state",
-    test: LARGE,
+    test: `${VIEW}/link/receiver.test.ts`,
   },
   {
     name: "view: a refusal is kept",

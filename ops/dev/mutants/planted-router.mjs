@@ -145,7 +145,7 @@ export const PLANTED_ROUTER = [
     file: `${ROUTER}/merge.ts`,
     from: " && !lacksAwaitedWrite",
     to: "",
-    test: "packages/router/src/views/link.cpu.slow.test.ts",
+    test: `${ROUTER}/resolve.test.ts`,
   },
   {
     name: "a silent region without a route is taken for one that has nothing",

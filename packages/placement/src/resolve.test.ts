@@ -71,6 +71,14 @@ test("an earlier placement is given again only while it is complete, and nothing
   }
 });
 
+test("an app is absent only if some region has the awaited write", () => {
+  const made = plan({ regions: { a: "fresh", b: "fresh" } }, { wait: { origin: "o", version: 1 } });
+  const merged = (hasWaited: boolean): Placement =>
+    mergeAnswers(made, [notHere("a"), { region: "b", outcome: "not-here", generation: 1, hasWaited }], NOW);
+  expect(merged(false)).toMatchObject({ result: "unknown", hasWaited: false });
+  expect(merged(true)).toMatchObject({ result: "absent", hasWaited: true });
+});
+
 describe("a plan", () => {
   test("asks serving before standby regions and near before far ones, whichever heartbeat has arrived", () => {
     const world: World = {

@@ -131,7 +131,7 @@ export class Lookup {
       part.generation < ask.generation ? Math.min(untilMs, link.handoverEndMs(ask.generation)) : untilMs;
     if (nowMs > keptUntilMs) return undefined;
     const lagMs = agentLagMs(part, nowMs - entry.atMs, link.staleness.msAt(nowMs));
-    return { part, ageMs: Math.max(sinceConfirmedMs, lagMs), keptUntilMs };
+    return { part, ageMs: Math.max(link.mirror.reportedAgeMs(entry, nowMs), lagMs), keptUntilMs };
   }
 
   #planWithoutAwaited(): Plan {

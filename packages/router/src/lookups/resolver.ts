@@ -142,7 +142,7 @@ export class Resolver {
     const nowMs = clock.monotonicMs();
     const report = cachedReport(ask, link, entry, nowMs);
     if (report.part === undefined || report.part.short === true) return undefined;
-    const linkMs = link.mirror.ageMs(entry, nowMs);
+    const linkMs = link.mirror.reportedAgeMs(entry, nowMs);
     return linkMs <= plan.keptMaxMs ? { ...report, linkMs } : undefined;
   }
 
@@ -197,7 +197,9 @@ export class Resolver {
     });
     return (nowMs) => {
       if (!isPlanValid(nowMs)) return undefined;
-      const ages = cached.map(({ mirror, entry }) => (entry === undefined ? Infinity : mirror.ageMs(entry, nowMs)));
+      const ages = cached.map(({ mirror, entry }) =>
+        entry === undefined ? Infinity : mirror.reportedAgeMs(entry, nowMs),
+      );
       return ages.every((ageMs) => ageMs <= keptMaxMs) ? ages : undefined;
     };
   }

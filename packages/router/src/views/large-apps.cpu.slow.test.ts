@@ -126,6 +126,24 @@ describe("far away", () => {
     expect(worker.subscribeAndRead("large").ageMs(nowMs())).toBeLessThan(1500);
   });
 
+  test("after its region has caught up, an app stays old until the missed change has arrived", async () => {
+    await bystanderUntil(hasRows("x"));
+    const writtenMs = nowMs();
+    for (const agent of agents) agent.staleSinceMs = writtenMs;
+    await fleet.clock.run(20_000);
+    fleet.put("syd", "large", machinesOf(10_000, { meta: "y".repeat(500) }));
+    await fleet.clock.run(1000);
+    for (const agent of agents) agent.staleSinceMs = undefined;
+    await fleet.clock.run(2500);
+    const agesOf = (app: string): number[] =>
+      [router.view, worker].map((it) => it.subscribeAndRead(app).ageMs(nowMs()));
+    expect(hasRows("y")()).toBe(false);
+    expect(Math.min(...agesOf("large"))).toBeGreaterThanOrEqual(nowMs() - writtenMs);
+    expect(worker.subscribeAndRead("small", "endpoints").ageMs(nowMs())).toBeLessThan(3000);
+    await fleet.clock.run(15_000);
+    expect(Math.max(...agesOf("large"))).toBeLessThan(1500);
+  });
+
   test("a catalog has a small app and its changes, while large ones load and load again", async () => {
     for (let n = 0; n < 6; n++) fleet.put("syd", `large-${n}`, machinesOf(5000, { meta: "x".repeat(500) }));
     fleet.place("syd", "last", "first");

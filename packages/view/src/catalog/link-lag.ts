@@ -25,10 +25,8 @@ function senderLagMs(link: RegionLink, cached: CachedApp | undefined, nowMs: num
 
 /** How far the cache is behind the sending agent. */
 function cacheLagMs(link: RegionLink, cached: CachedApp | undefined, nowMs: number): number {
-  const updatesStoppedAtMs = cached?.staleSinceMs;
-  if (updatesStoppedAtMs !== undefined) return nowMs - updatesStoppedAtMs;
-  const updatesDelayedSinceMs = cached?.lateSinceMs;
-  if (updatesDelayedSinceMs !== undefined) return nowMs - updatesDelayedSinceMs;
+  const isDelayed = cached?.staleSinceMs !== undefined || cached?.lateSinceMs !== undefined;
+  if (isDelayed) return nowMs - link.mirror.completeAtOf(cached);
   const isLinkWorking = link.failure === undefined;
   return isLinkWorking ? 0 : nowMs - link.mirror.currentAtMs;
 }

@@ -302,7 +302,9 @@ export class Link<Part> {
     // After a switch, the apps that have changed in the last seconds are requested first.
     this.mirror.prioritize(answer.recent ?? []);
     this.mirror.recordPingResponse(sentMs, answer);
+    const wasStaleSinceMs = this.staleness.sinceMs;
     const hasStalenessChanged = this.staleness.update(sentMs, answer);
+    if (hasStalenessChanged && wasStaleSinceMs !== undefined) this.mirror.noteStalenessEnded(wasStaleSinceMs);
     const hasReachabilityChanged = this.#outages.noteResponse();
     this.#newerCache.onPrimaryAnswer(peer, answer, sentMs);
     if (hasStalenessChanged || hasReachabilityChanged) this.#notifyStatusChange();

@@ -74,6 +74,8 @@ export class Mirror<Part> {
   #interruptedAtMs: number | undefined;
   /** The apps that the primary's last response listed as `late`. */
   #reportedLateApps: readonly string[] = [];
+  /** An app that was last confirmed before `untilMs` came from a replica that lacked the changes since `sinceMs`. */
+  #formerStaleness = { sinceMs: Infinity, untilMs: -Infinity };
   /** How far each slow region is behind the rest of the cache. Undefined if the response listed no slow regions. */
   #extraMsByRegion: ReadonlyMap<string, number> | undefined;
   #followsAllApps = false;
@@ -359,7 +361,28 @@ export class Mirror<Part> {
     return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
   }
 
-  /** The most by which the entry can be out of date. */
+  /**
+   * Records that the source is no longer stale since this time, because it has caught up or has been replaced. The
+   * changes that it had missed may still be on their way here.
+   */
+  noteStalenessEnded(staleSinceMs: number): void {
+    const sinceMs = this.lateApps().reduce((earliestMs, [, atMs]) => Math.min(earliestMs, atMs), staleSinceMs);
+    this.#formerStaleness = { sinceMs, untilMs: this.currentAtMs };
+  }
+
+  /** Like `currentAtOf`, but includes a staleness that has ended. Ages use this, whereas expiry does not. */
+  completeAtOf(entry: Readonly<MirrorEntry<Part>>): number {
+    const currentAtMs = this.currentAtOf(entry);
+    const { sinceMs, untilMs } = this.#formerStaleness;
+    return currentAtMs < untilMs ? Math.min(currentAtMs, sinceMs) : currentAtMs;
+  }
+
+  /** The age to report for an entry. The primary's present staleness is not included. */
+  reportedAgeMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
+    return Math.max(1, Math.ceil(nowMs - this.completeAtOf(entry)));
+  }
+
+  /** The most by which the entry can lag behind the primary. */
   ageMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
     return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
   }
@@ -382,7 +405,7 @@ export class Mirror<Part> {
     const stragglers = this.#hasOnlyStragglers ? this.#inFlight : [];
     return [...new Set([...this.#reportedLateApps, ...stragglers])].flatMap((app) => {
       const entry = this.#entries.get(app);
-      return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
+      return entry?.part === undefined ? [] : [[app, this.completeAtOf(entry)] as const];
     });
   }
 

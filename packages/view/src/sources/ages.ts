@@ -22,7 +22,7 @@ export function regionAgeFunction(
   entry: Readonly<MirrorEntry<RegionPart>>,
   region: string,
 ): LinkAge {
-  return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(entry, nowMs) : 0);
+  return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.reportedAgeMs(entry, nowMs) : 0);
 }
 
 /**

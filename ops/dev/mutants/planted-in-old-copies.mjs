@@ -38,7 +38,7 @@ export const PLANTED_IN_OLD_COPIES = [
     file: "packages/database/src/log/extract.ts",
     from: "bodyRowCount(change.body) === rows.length",
     to: "rows.length > 0",
-    test: EXPLORED,
+    test: "packages/database/src/log/extract.test.ts",
   },
   {
     name: "merging: an outdated copy takes versions without their deletions",

@@ -2,6 +2,7 @@
 import { Ranges, type RowWrite } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { bodyRowCount } from "../rows/body-codec.js";
 import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0);";
@@ -58,4 +59,19 @@ test.each(Object.keys(LOGS))("a copy of %s is read in short steps, and is whole"
   expect(Math.max(...steps)).toBeGreaterThanOrEqual(LOOKUPS);
   expect(Math.max(...steps)).toBeLessThanOrEqual((LOOKUPS + LARGE) * STATEMENTS_PER_ROW);
   expect([peer.digest(), peer.holdings()]).toEqual([database.digest(), database.holdings()]);
+});
+
+test("a recent version is sent without the rows that have since been deleted", () => {
+  const scratch = new Scratch("extract");
+  const database = openTestDatabase(scratch.newPath(), 1, SCHEMA);
+  onTestFinished(() => {
+    database.close();
+    scratch.remove();
+  });
+  const rowOf = (id: string): RowWrite => ({ table: "t", values: { id } });
+  database.commit([{ kind: "rows", rows: [rowOf("kept"), rowOf("deleted")] }], 1000);
+  database.commit([{ kind: "rows", rows: [{ ...rowOf("deleted"), deleted: true }] }], 2000);
+  // Once the deletion has been forgotten, nothing would remove that row from the receiver.
+  const { changes } = database.extract(database.origin, Ranges.of(1, 1), 256 << 10);
+  expect(changes.map(({ body }) => bodyRowCount(body))).toEqual([1]);
 });

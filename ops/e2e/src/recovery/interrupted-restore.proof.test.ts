@@ -129,10 +129,17 @@ const AGENT_STEPS: Readonly<Record<string, (host: Host, rollback: Rollback) => P
   rebuilding: async (host, rollback) => untilLogged(host, "a generation that has ended", rollback),
   "carrying rows over": async (host, rollback) =>
     untilLogged(host, "saved the rows that the checkpoint lacks", rollback),
+  "beginning to settle": async (host, rollback) => untilLogged(host, "listening", rollback),
   settling: async (host, { generation }) => untilStage(host, generation, "settling"),
 };
+/** The first agent never waits. The last may settle too quickly for a poll to see, because its peers are ready. */
+const TURNS_BY_STEP: Readonly<Record<string, number[]>> = {
+  waiting: [2, 3],
+  "beginning to settle": [3],
+  settling: [1, 2],
+};
 const AGENT_KILLS = Object.entries(AGENT_STEPS).flatMap(([step, reach]) =>
-  (step === "waiting" ? [2, 3] : [1, 2, 3]).map((turn) => [turn, step, reach] as const),
+  (TURNS_BY_STEP[step] ?? [1, 2, 3]).map((turn) => [turn, step, reach] as const),
 );
 
 describe("a rollback in turns ends in one generation with the right rows", () => {

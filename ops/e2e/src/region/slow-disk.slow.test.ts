@@ -67,6 +67,7 @@ test("the main thread syncs only its own writes", needs(STRACE), async () => {
   for (let n = 0; n < FAR_APPS; n++) await agent.client.request(`/v1/apps/fra-${n}/placement`, { accept: [404, 503] });
   await until("the followed apps are saved", () => existsSync(join(agent.nodeDir, "followed.db-wal")));
   await writeUntilRestart(far, FAR_APPS, 20_000, agent, "followed.db");
+  expect(filesSynced(true)).not.toContain("followed.db");
   const inBackground = ["state.db", "state.db-wal", "followed.db", "peers.json.new", "routers.json.new"];
   await expect.poll(() => filesSynced(false), { timeout: WITHIN_MS }).toEqual(expect.arrayContaining(inBackground));
 

@@ -6,6 +6,7 @@
  *   a router ─────► source ──► view (a cache) ──► watches ──► clients that watch an app in all regions
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
  */
+import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
@@ -204,7 +205,9 @@ function regionPeers(daemon: Daemon): RegionPeers {
   let lastKnown = daemon.apisAtLastStop;
   const apis = (): readonly string[] => {
     const members = daemon.members();
-    if (members.length > 0) lastKnown = [...new Set(members.map(({ meta }) => meta.api))];
+    // Connections are rationed, so the members that are likely to respond come first.
+    const responding = members.filter(({ state }) => isUpFor("work", state));
+    if (members.length > 0) lastKnown = [...new Set([...responding, ...members].map(({ meta }) => meta.api))];
     return lastKnown;
   };
   const isSettling = (): boolean => daemon.replica.is("settling");

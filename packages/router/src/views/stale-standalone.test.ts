@@ -47,6 +47,21 @@ test("the first lookup finds an app that its replica has never had, and denies n
   expect((await fleet.seen(worker, "typo", "endpoints")).placement.result).toBe("unknown");
 });
 
+test("it connects sparingly while 40 peers are stale too, and still finds them once they recover", async () => {
+  const peers = fleet.addRegion("fra", 40);
+  fleet.place("fra", "web", "new");
+  for (const peer of peers) peer.staleSinceMs = fleet.clock.monotonicMs() - 1;
+  worker = fleet.addWorker("fra", {}, undefined, { replyOf: (app) => ({ app, part: OLD }), isStandalone: () => true });
+  await fleet.seen(worker, "web", "endpoints");
+  expect(await listedAfter(60_000)).toBe("old");
+  // Each connection to a stale peer ends with its first answer.
+  const connections = peers.flatMap(({ sent }) => sent).filter((line) => line.startsWith('{"answered"')).length;
+  expect(connections).toBeGreaterThan(0);
+  expect(connections).toBeLessThan(15);
+  for (const peer of peers) peer.staleSinceMs = undefined;
+  expect(await listedAfter(12_000)).toBe("new");
+});
+
 test("it confirms a drain only while its lists come from a current peer that has the drain", async () => {
   const { borrowed } = must(fleet.workerSources[0], "the worker");
   for (const peer of [first, second]) peer.excluded = ["drained"];

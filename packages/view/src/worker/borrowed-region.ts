@@ -19,6 +19,7 @@ import type { RegionPart } from "../wire/messages.js";
 import { withLocalCorrections } from "./amend.js";
 import type { OwnRegion } from "./own-region.js";
 import { createBorrowingLink, type BorrowingLinkOptions } from "./borrowing-link.js";
+import { DialBudget } from "./dial-budget.js";
 
 export interface BorrowedRegionOptions extends BorrowingLinkOptions {
   readonly viewConfig: ViewConfig;
@@ -62,6 +63,8 @@ export class BorrowedRegion {
    * borrowed copy arrives in the link's cache, as `link.mirror.get(app).part`.
    */
   #link: RegionLink | undefined;
+  /** Outlives the link, because an overloaded replica becomes stale again and again. */
+  readonly #dials = new DialBudget();
   #cancelCheck: Cancel | undefined;
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
@@ -209,7 +212,7 @@ export class BorrowedRegion {
 
   /** Opens a link just for borrowing, so that starting and stopping does not disturb the other regions' data. */
   #openLink(): RegionLink {
-    const link = createBorrowingLink(this.#options.own.name, this.#options);
+    const link = createBorrowingLink(this.#options.own.name, this.#options, this.#dials);
     link.mirror.onChanged((app) => {
       this.#updateStatus(app);
       this.#notify(app);

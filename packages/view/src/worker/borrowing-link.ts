@@ -10,6 +10,7 @@ import { Link } from "../link/link.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.js";
 import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.js";
 import { columnsOf } from "../wire/parts.js";
+import type { DialBudget } from "./dial-budget.js";
 
 /** The other agents of the worker's region. */
 export interface RegionPeers {
@@ -31,7 +32,7 @@ export interface BorrowingLinkOptions {
   readonly rules: EndpointRules;
 }
 
-export function createBorrowingLink(region: string, options: BorrowingLinkOptions): RegionLink {
+export function createBorrowingLink(region: string, options: BorrowingLinkOptions, dials: DialBudget): RegionLink {
   const { routers, peers } = options;
   // A fleet can gain its first router while the link is open.
   const lendingPeers = (): RegionPeers | undefined => (routers().length === 0 ? peers : undefined);
@@ -48,6 +49,10 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
     columns: columnsOf(options.rules),
     agents: () => lendingPeers()?.apis() ?? routers(),
     connect,
+    takeDial: () => {
+      const lenders = lendingPeers();
+      return lenders === undefined || dials.take(lenders.apis().length, options.clock.monotonicMs());
+    },
     sizeOf: sizeOfRegionPart,
   });
 }

@@ -125,6 +125,7 @@ export class Quarantine implements Mirror {
 
   /** An origin's quarantined versions. */
   versions(origin: OriginId): Ranges {
+    if (this.count === 0) return Ranges.empty; // A snapshot asks about every origin that the region has ever had.
     const index = this.#origins.knownIndex(origin);
     if (index === undefined) return Ranges.empty;
     return Ranges.from((this.#versions.all(index) as number[]).map((version): Range => [version, version]));

@@ -362,8 +362,8 @@ export class Mirror<Part> {
   }
 
   /**
-   * Records that the source is no longer stale since this time, because it has caught up or has been replaced. The
-   * changes that it had missed may still be on their way here.
+   * Records that a stale primary has made progress or has been replaced. It had missed the changes since
+   * `staleSinceMs`, and those may still be on their way here.
    */
   noteStalenessEnded(staleSinceMs: number): void {
     const sinceMs = this.lateApps().reduce((earliestMs, [, atMs]) => Math.min(earliestMs, atMs), staleSinceMs);

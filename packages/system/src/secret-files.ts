@@ -37,7 +37,7 @@ export function writePublic(path: string, text: string): void {
 export function undoGroupWrite(dir: string): void {
   for (const name of existsSync(dir) ? readdirSync(dir, { recursive: true, encoding: "utf8" }) : []) {
     const stats = lstatSync(join(dir, name));
-    if (!stats.isFile() || stats.uid !== process.getuid?.()) continue;
+    if (!stats.isFile() || stats.uid !== process.geteuid?.()) continue;
     const isGroupWritable = (stats.mode & GROUP_WRITE) !== 0;
     if (isGroupWritable) chmodSync(join(dir, name), stats.mode & PERMISSION_BITS & ~GROUP_WRITE);
   }

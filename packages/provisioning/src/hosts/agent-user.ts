@@ -17,11 +17,14 @@ const LOOKUP_WITHIN_MS = 20_000;
 const NUMBER = /^\d{1,10}$/;
 const ROOT_ID = 0;
 
-export interface AgentUser {
-  readonly name: string;
+export interface UserIds {
   readonly uid: number;
   readonly gid: number;
   readonly groups: readonly number[];
+}
+
+export interface AgentUser extends UserIds {
+  readonly name: string;
 }
 
 export interface UnitUser extends AgentUser {
@@ -128,17 +131,39 @@ function groupsOfProcess(pid: string): number[] | undefined {
  * Runs `work` as another user, which requires root. The ids apply to the whole process, so nothing else may run
  * meanwhile.
  */
-export async function asUser<T>({ uid, gid, groups }: AgentUser, work: () => Promise<T>): Promise<T> {
+export async function asUser<T>(user: UserIds, work: () => Promise<T>): Promise<T> {
+  const returnToRoot = becomeUser(user);
+  try {
+    return await work();
+  } finally {
+    returnToRoot();
+  }
+}
+
+export function asUserSync<T>(user: UserIds, work: () => T): T {
+  const returnToRoot = becomeUser(user);
+  try {
+    return work();
+  } finally {
+    returnToRoot();
+  }
+}
+
+function becomeUser({ uid, gid, groups }: UserIds): () => void {
   const ownGid = must(process.getegid?.(), "a group id");
   const ownGroups = must(process.getgroups?.(), "groups");
+  const returnToRoot = (): void => {
+    process.seteuid?.(ROOT_ID);
+    process.setegid?.(ownGid);
+    process.setgroups?.(ownGroups);
+  };
   process.setgroups?.([...groups]);
   try {
     process.setegid?.(gid);
     process.seteuid?.(uid);
-    return await work();
-  } finally {
-    process.seteuid?.(0);
-    process.setegid?.(ownGid);
-    process.setgroups?.(ownGroups);
+  } catch (thrown) {
+    returnToRoot();
+    throw thrown;
   }
+  return returnToRoot;
 }

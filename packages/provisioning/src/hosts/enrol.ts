@@ -10,7 +10,7 @@ import { keyFileNameIn } from "@patina/backup";
 import { type AppError, asAppError } from "@patina/base";
 import { enrolledPaths } from "@patina/daemon";
 import { createMemberKey, readJoinToken, readSecret, readSecurity, validityProblem } from "@patina/security";
-import { systemNow, undoGroupWrite } from "@patina/system";
+import { systemNow } from "@patina/system";
 import {
   type Enrolment,
   nodeIdFromKey,
@@ -19,7 +19,7 @@ import {
   chooseAddress,
   isLocalAddress,
 } from "./applicant.js";
-import { installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
+import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.js";
 import { enrolledBundleFor } from "./join-bundle.js";
 import { requestCertificate } from "./request-certificate.js";
 import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
@@ -35,8 +35,7 @@ export async function enrol(enrolment: Enrolment): Promise<Received> {
   const home = resolve(enrolment.data, cluster);
   const paths = enrolledPaths(join(home, "tls"));
   const config = resolve(enrolment.etc, `${cluster}.toml`);
-  // Kubernetes makes the files of a mounted volume group-writable, and Patina rejects keys with that permission.
-  undoGroupWrite(join(home, "tls"));
+  repairKeyModes(home);
   const key = existsSync(paths.key) ? await readSecret(paths.key, "this host's key") : await createMemberKey();
   const node = nodeIdFromKey(key, paths.key);
   assertNoOtherNode(enrolment, cluster, node);

@@ -1,10 +1,6 @@
-/**
- * Installs the certificate and keys that `patina join` has received from a signer, the worker that enrols new hosts.
- * The command usually runs as root, but the target directory belongs to the agent's user. The files are therefore
- * written to a new directory and renamed into place, so that root never follows a symbolic link that this user may have
- * left there.
- */
-import { lchownSync, lstatSync, mkdtempSync, readdirSync, statSync } from "node:fs";
+/** Installs the certificate and keys that `patina join` has received from a signer. */
+import { execFileSync } from "node:child_process";
+import { existsSync, lchownSync, lstatSync, mkdtempSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { KEY_FILE_NAME } from "@patina/checkpoint";
 import { enrolledPaths, type Issued, storeIssued } from "@patina/daemon";
@@ -14,9 +10,11 @@ import {
   moveDurably,
   removeDurably,
   syncTreeToDisk,
+  undoGroupWrite,
   writePublic,
   writeSecret,
 } from "@patina/system";
+import { asUserSync, type UserIds } from "./agent-user.js";
 
 /** The file that keeps `--address` for later runs. */
 export const GIVEN_ADDRESS = "address";
@@ -25,6 +23,11 @@ export const GIVEN_ADDRESS = "address";
  */
 const BOTH_AUTHORITIES = "both.crt";
 
+interface KeyHolder {
+  readonly key: string;
+  readonly address: string | undefined;
+}
+
 /**
  * Installs the files in `home/tls`, where `home` is a directory such as /var/lib/patina/iad. The files are given to the
  * owner of `home`, because the agent renews them as that user.
@@ -32,13 +35,12 @@ const BOTH_AUTHORITIES = "both.crt";
  * A host that has enrolled earlier passes its current credentials as `before`. It can start after a crash at any step,
  * because its key stays the same and `ca.crt` always contains its certificate's CA.
  */
-export function installKeys(
-  home: string,
-  issued: Issued,
-  { key, address }: { readonly key: string; readonly address: string | undefined },
-  before: Credentials | undefined,
-): void {
+export function installKeys(home: string, issued: Issued, host: KeyHolder, before: Credentials | undefined): void {
   makeDirectoryDurably(home);
+  asOwnerOf(home, () => writeKeys(home, issued, host, before));
+}
+
+function writeKeys(home: string, issued: Issued, { key, address }: KeyHolder, before: Credentials | undefined): void {
   const dir = join(home, "tls");
   const stagingDir = mkdtempSync(join(home, "tls-"));
   const isUpdate = isDirectory(dir);
@@ -75,15 +77,43 @@ function replaceOneByOne(stagingDir: string, dir: string): void {
 
 /** Deletes the backup store's key files, except the one named `kept`. The configuration must no longer need them. */
 export function removeOtherStoreKeys(home: string, kept: string | undefined): void {
-  for (const name of readdirSync(join(home, "tls")))
-    if (KEY_FILE_NAME.test(name) && name !== kept) removeDurably(join(home, "tls", name));
+  asOwnerOf(home, () => {
+    for (const name of readdirSync(join(home, "tls")))
+      if (KEY_FILE_NAME.test(name) && name !== kept) removeDurably(join(home, "tls", name));
+  });
+}
+
+/** Kubernetes makes the files of a mounted volume group-writable, and Patina rejects keys with that permission. */
+export function repairKeyModes(home: string): void {
+  if (existsSync(home)) asOwnerOf(home, () => undoGroupWrite(join(home, "tls")));
+}
+
+/**
+ * The agent's user can replace anything in `home` with a symbolic link at any moment, so root gives up its privileges
+ * while it changes files there. It keeps them if that user cannot reach `home`, as with a container's volume.
+ */
+function asOwnerOf(home: string, work: () => void): void {
+  const { uid, gid } = statSync(home);
+  const owner = { uid, gid, groups: [gid] };
+  if (process.geteuid?.() !== 0 || uid === 0 || !canReach(owner, home)) return work();
+  // Root may have copied files here. Unlike a walk by paths, `chown -hR` is safe if a directory becomes a link meanwhile.
+  if (isDirectory(join(home, "tls"))) execFileSync("chown", ["-hR", `${uid}:${gid}`, join(home, "tls")]);
+  asUserSync(owner, work);
+}
+
+function canReach(user: UserIds, path: string): boolean {
+  try {
+    return asUserSync(user, () => statSync(path).isDirectory());
+  } catch {
+    return false;
+  }
 }
 
 /** Moves `from` to `to`. If both are directories, they are merged file by file; anything else at `to` is replaced. */
 function moveOver(from: string, to: string): void {
   if (isDirectory(from) && isDirectory(to)) {
     const { uid, gid } = lstatSync(from);
-    if (process.getuid?.() === 0) lchownSync(to, uid, gid);
+    if (process.geteuid?.() === 0) lchownSync(to, uid, gid);
     for (const name of readdirSync(from)) moveOver(join(from, name), join(to, name));
     return;
   }
@@ -93,7 +123,7 @@ function moveOver(from: string, to: string): void {
 
 function giveToOwnerOf(home: string, paths: readonly string[]): void {
   const { uid, gid } = statSync(home);
-  if (process.getuid?.() === 0) for (const path of paths) lchownSync(path, uid, gid);
+  if (process.geteuid?.() === 0) for (const path of paths) lchownSync(path, uid, gid);
 }
 
 /** Returns the paths of everything in `dir`, and of `dir` itself. */

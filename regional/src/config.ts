@@ -20,7 +20,7 @@ export const regionalConfigSchema = agentConfigSchema.extend({
     .boolean()
     .default(false)
     .describe(
-      "Makes each worker the owner of its rows in the built-in table `machines`, so that no other agent can change them. Without this setting, the table also lacks `tags` and `meta`.",
+      "Makes each worker the owner of its rows in the built-in table `machines`, so that another agent must claim a row before changing it. Without this setting, the table also lacks `tags` and `meta`.",
     ),
   global: z
     .strictObject({

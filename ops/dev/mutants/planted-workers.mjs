@@ -62,6 +62,13 @@ export const PLANTED_WORKERS = [
     test: RULES,
   },
   {
+    name: "workers: an isolated half removes the other half",
+    file: "packages/endpoints/src/absences.ts",
+    from: "ABSENCE_MS.withoutDeparture && isUndivided()",
+    to: "ABSENCE_MS.withoutDeparture",
+    test: ABSENCES,
+  },
+  {
     name: "workers: time without a witness counts",
     file: "packages/endpoints/src/absences.ts",
     from: "previous.beganMs : sinceMs",

@@ -43,6 +43,13 @@ test("half of a region waits a day longer", () => {
   expect([isRemovedAt(LIMIT_MS - 1), isRemovedAt(LIMIT_MS)]).toEqual([undefined, true]);
 });
 
+test("half of a region removes nobody unless a router rules out a partition", () => {
+  const host = { id: "a", sinceMs: 0, isDeparted: false, record: undefined };
+  expect(new AbsenceTracker(1).recordsToWrite([host], LIMIT_MS, DROP_MS, () => false)).toEqual([
+    [host, { awayMs: DROP_MS }],
+  ]);
+});
+
 test("witnessed time adds up over restarts, and the time between them does not count", () => {
   const [count, host] = [new AbsenceTracker(1), { sinceMs: 1e9, record: { awayMs: LIMIT_MS - 100_000 } }];
   expect([0, 99_000, 100_000].map((ms) => next(1e9 + ms, host, count)?.isRemoved)).toEqual([

@@ -63,7 +63,9 @@ export class AbsenceTracker {
    * `absentHosts` lists all hosts whose absence currently counts.
    *
    * Rows are dropped only if `isUndivided` confirms that there is no network partition. Otherwise the two sides would
-   * drop each other's rows, and all machines would briefly be missing when the sides reconnect.
+   * drop each other's rows, and all machines would briefly be missing when the sides reconnect. A removal that no
+   * majority supports needs the same confirmation, or an isolated agent would regard itself as the whole region, and
+   * report its old lists as current.
    */
   recordsToWrite<T extends AbsentHost>(
     absentHosts: readonly T[],
@@ -95,8 +97,8 @@ export class AbsenceTracker {
     isUndivided: () => boolean,
   ): AbsenceRecord | undefined {
     if (record?.isRemoved !== true) {
-      const removeAfterMs = isDeparted ? limitMs : limitMs + ABSENCE_MS.withoutDeparture;
-      if (awayMs >= removeAfterMs) return { awayMs, isRemoved: true };
+      const isDue = isDeparted ? awayMs >= limitMs : awayMs >= limitMs + ABSENCE_MS.withoutDeparture && isUndivided();
+      if (isDue) return { awayMs, isRemoved: true };
     } else {
       const dropAfterMs = limitMs + ABSENCE_MS.rowsKept;
       if (awayMs >= dropAfterMs && isUndivided()) return { awayMs, isRemoved: true, droppedIn: this.#generation };

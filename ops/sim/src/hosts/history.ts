@@ -99,6 +99,10 @@ export class HostHistory {
   /** `2m` and longer settle and check. Seconds, such as `3s`, only pass. */
   async #wait(span: string): Promise<void> {
     const skips = SKIPS_MS[span];
+    assert(
+      skips !== undefined || /^\d+s$/.test(span),
+      `a wait takes seconds, or one of ${Object.keys(SKIPS_MS).join(", ")}`,
+    );
     if (skips === undefined) return this.world.run(Number.parseInt(span) * 1000);
     for (const skipMs of [0, ...skips]) {
       this.world.skip(skipMs);

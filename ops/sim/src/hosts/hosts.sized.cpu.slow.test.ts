@@ -135,6 +135,20 @@ test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
     "a",
     { passing: ["a1", "b1", "c1"], removed: [], problems: [] },
   ],
+  [
+    "half of a region does not remove the other half while it is cut off from all",
+    "crash c; wait 30s; cut a; wait 30s; start c; wait 2d",
+    "a",
+    { removed: ["c"] },
+  ],
+  [
+    "half of a region does not remove a half that the router hears",
+    "cut b; router 0 01; wait 2d",
+    "a",
+    { removed: [] },
+    { hosts: 2 },
+  ],
+  ["half of a region removes a half that has crashed", "crash b; wait 2d", "a", { removed: ["b"] }, { hosts: 2 }],
   ["a restart takes no machine away", "stop b; wait 50s", "a", { passing: ["a1", "b1", "c1"] }],
   ["a stopped agent's machines leave after a minute", "stop b; wait 65s", "a", { passing: ["a1", "c1"] }],
 ])("%s", async (_, steps, at, outcome, options) => {

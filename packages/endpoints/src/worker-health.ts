@@ -228,8 +228,8 @@ function checkMajority(hosts: readonly ObservedHost[], askRouters: () => Roll | 
   const departed = hosts.filter(
     ({ agent, presence }) => presence === "silent" && !countsTowardsMajority(agent, presence),
   );
-  // Even a suspect does not count as responding. An isolated agent suspects all its peers before it declares any peer
-  // dead, so it notices its isolation in time.
+  // Even a suspect does not count as responding. An isolated agent normally suspects all its peers before it declares
+  // any peer dead, so it notices its isolation in time.
   const responding = voters.filter(({ agent }) => isUpFor("work", agent.state));
 
   // Departures can hide a minority. Suppose that a firewall cuts off three of five hosts, one at a time. A majority

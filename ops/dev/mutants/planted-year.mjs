@@ -11,6 +11,7 @@ export const PLANTED_YEAR = [
     from: "const writes = batch.rows.map((row): RowWrite => ({",
     to: "const writes = [...batch.rows.slice(0, 1), ...batch.rows.slice(0, -1)].map((row): RowWrite => ({",
     test: YEAR,
+    env: { PATINA_YEAR_ONLY: "undo" },
     complaint: /rows: \S+ lacks row/,
   },
   {
@@ -19,6 +20,7 @@ export const PLANTED_YEAR = [
     from: "this.#topics.changed(app);",
     to: 'if (app !== "web") this.#topics.changed(app);',
     test: YEAR,
+    env: ONE_EPISODE,
     complaint: /endpoints: \w+ of web at \S+: dead/,
   },
   {
@@ -27,6 +29,7 @@ export const PLANTED_YEAR = [
     from: "owner !== undefined && trust.isRevoked(",
     to: "owner?.node !== undefined && trust.isRevoked(",
     test: YEAR,
+    env: { PATINA_YEAR_ONLY: "revoke" },
     complaint: /credentials: the revoked certificate at \S+ is accepted/,
   },
   {

@@ -92,6 +92,13 @@ export const PLANTED_TIERS = [
     test: `${SUMMARY}/publishing/publisher-failover.test.ts`,
   },
   {
+    name: "an agent that a clone has displaced keeps publishing",
+    file: `${SUMMARY}/publishing/election.ts`,
+    from: "this.#view.isContested !== true && ",
+    to: "",
+    test: `${SUMMARY}/publishing/publisher-failover.test.ts`,
+  },
+  {
     name: "an audit leaves ghosts alone",
     file: `${SUMMARY}/ghost-rows.ts`,
     from: "if (ownRows.has(app)) continue;",

@@ -9,7 +9,10 @@ import type { RegionMember, RegionView } from "@patina/publisher";
 import { AppReader, type PlacementClass } from "../machines/app-reader.js";
 
 /** The parts of a daemon that the view reads. */
-export interface ViewInputs extends Pick<Daemon, "nodeId" | "apiUrl" | "database" | "replica" | "freshness"> {
+export interface ViewInputs extends Pick<
+  Daemon,
+  "nodeId" | "apiUrl" | "database" | "replica" | "freshness" | "isContested"
+> {
   members(): readonly (Pick<RegionMember, "nodeId" | "state"> & { readonly meta: { readonly api: string } })[];
 }
 
@@ -34,6 +37,10 @@ export class DatabaseView implements RegionView {
 
   get mayPublish(): boolean {
     return this.#daemon.replica.may("publish");
+  }
+
+  get isContested(): boolean {
+    return this.#daemon.isContested;
   }
 
   /**

@@ -58,6 +58,7 @@ function start(wrap: (view: RegionView) => RegionView = (view) => view): void {
       database,
       replica: replicaStateOf(CURRENT_REPLICA),
       freshness: FRESH,
+      isContested: false,
       members: () => [],
     }),
   );

@@ -43,7 +43,9 @@ export class Election {
     // The key is hashed, and must never change: agents of different releases have to elect the same publisher.
     const position = rendezvous("border", runningNodes).indexOf(this.#view.nodeId);
     const isFirst = position === 0;
-    const reachesHalf = seesHalf(this.#view.voters(), new Set(runningNodes));
+    // In a region of two, a displaced agent alone would make up half. Its heartbeats list only itself, so they could
+    // keep the routers from finding the healthy agents.
+    const reachesHalf = this.#view.isContested !== true && seesHalf(this.#view.voters(), new Set(runningNodes));
     if (!hasRouters || (isFirst && reachesHalf)) {
       this.#failover.reset();
       this.#wasFirst = isFirst;

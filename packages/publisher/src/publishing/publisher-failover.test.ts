@@ -35,7 +35,11 @@ class Host {
   readonly #publisher: Publisher;
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
 
-  constructor(node: string, states: Readonly<Record<string, RegionMember["state"]>>) {
+  constructor(
+    node: string,
+    states: Readonly<Record<string, RegionMember["state"]>>,
+    overrides: Partial<RegionView> = {},
+  ) {
     const others = [FIRST, SECOND, THIRD].filter((other) => other !== node);
     const members = (): RegionMember[] =>
       others.map((nodeId) => ({ nodeId, state: states[nodeId] ?? "alive", api: apiOf(nodeId) }));
@@ -54,6 +58,7 @@ class Host {
       latestTimestampOf: () => 1n,
       latestRegionTimestamp: () => 0n,
       hasGaps: () => false,
+      ...overrides,
     };
     this.#publisher = new Publisher({ view, generation: 1, globals: 1, config });
     this.#step({ kind: "start" });
@@ -173,6 +178,19 @@ test("an agent that considers the others dead publishes only if no other does, s
   standing = { ageMs: LONG_MS, by: apiOf(FIRST) };
   alone.runUntil(LONG_MS + 6 * config.heartbeatMs);
   expect(alone.isPublishing).toBe(true);
+});
+
+test("one agent of two that a clone has displaced publishes only if no other does", () => {
+  const displaced = new Host(
+    SECOND,
+    { [FIRST]: "dead", [THIRD]: "left" },
+    { voters: () => [FIRST, SECOND], isContested: true },
+  );
+  displaced.runUntil(LONG_MS);
+  expect(displaced.beats).toEqual([]);
+  standing = { ageMs: LONG_MS, by: apiOf(FIRST) };
+  displaced.runUntil(LONG_MS + 6 * config.heartbeatMs);
+  expect(displaced.isPublishing).toBe(true);
 });
 
 test("with half of the region visible, the first of the visible agents publishes", () => {

@@ -18,6 +18,8 @@ export interface RegionView {
   readonly api: string;
   /** Whether this agent's replica is fit to publish from. */
   readonly mayPublish: boolean;
+  /** Whether the members accept a later process with this node's id instead, such as a clone of its host. */
+  readonly isContested?: boolean;
   /** Users define in SQL which rows make up an app. This is that definition's version, or undefined without one. */
   readonly definition: number | undefined;
   /** The node ids that count towards a majority: all members, running or not, that have no recorded departure. */

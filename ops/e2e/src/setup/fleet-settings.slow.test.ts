@@ -131,33 +131,29 @@ test("setting a store prints the command that tests it", async () => {
 test.each([
   { flags: "--revoke", status: 0, isDelivered: true },
   { flags: "--revoke --force", status: 7, isDelivered: false },
-])(
-  "after $flags, the host's other agent gets no secrets in silence",
-  { timeout: 120_000 },
-  async ({ flags, status, isDelivered }) => {
-    const fleet = new FleetDir(join(dir, "fleet"));
-    const plan = await fleet.init(["iad"], { locations: {} });
-    const machines = [
-      { cluster: "iad", name: "worker", address: "127.0.0.1", api: "https://127.0.0.1:1" },
-      { cluster: "global", name: "router", address: "127.0.0.1", api: "https://127.0.0.1:2" },
-      { cluster: "global", name: "other", address: "127.0.0.2", api: "https://127.0.0.2:1" },
-    ];
-    fleet.write({ ...plan, machines });
-    const stderr: unknown = expect.stringContaining("patina workers remove router --region global --revoke");
-    expect(await patina(`workers remove worker --region iad ${flags}`)).toMatchObject({ status: 0, stderr });
-    expect(await patina("fleet renew --out", dir)).toMatchObject({ status, stderr });
-    expect(["router", "other"].map((name) => existsSync(join(dir, `global/${name}.machine`)))).toEqual([
-      isDelivered,
-      true,
-    ]);
+])("after $flags, the host's other agent gets no secrets in silence", async ({ flags, status, isDelivered }) => {
+  const fleet = new FleetDir(join(dir, "fleet"));
+  const plan = await fleet.init(["iad"], { locations: {} });
+  const machines = [
+    { cluster: "iad", name: "worker", address: "127.0.0.1", api: "https://127.0.0.1:1" },
+    { cluster: "global", name: "router", address: "127.0.0.1", api: "https://127.0.0.1:2" },
+    { cluster: "global", name: "other", address: "127.0.0.2", api: "https://127.0.0.2:1" },
+  ];
+  fleet.write({ ...plan, machines });
+  const stderr: unknown = expect.stringContaining("patina workers remove router --region global --revoke");
+  expect(await patina(`workers remove worker --region iad ${flags}`)).toMatchObject({ status: 0, stderr });
+  expect(await patina("fleet renew --out", dir)).toMatchObject({ status, stderr });
+  expect(["router", "other"].map((name) => existsSync(join(dir, `global/${name}.machine`)))).toEqual([
+    isDelivered,
+    true,
+  ]);
 
-    await add("global", "router");
-    expect(await patina("fleet renew --out", dir)).toMatchObject({
-      status: 0,
-      stderr: expect.not.stringContaining("revoked"),
-    });
-  },
-);
+  await add("global", "router");
+  expect(await patina("fleet renew --out", dir)).toMatchObject({
+    status: 0,
+    stderr: expect.not.stringContaining("revoked"),
+  });
+});
 
 test("the printed settings rebuild a fleet directory, and contain no secret", async () => {
   const store = (prefix: string): string => `s3://backups/${prefix}?endpoint=http://127.0.0.1:1&region=a`;

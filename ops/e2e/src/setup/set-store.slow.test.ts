@@ -42,7 +42,7 @@ test("a move to a role is refused while the agents have an access key", async ()
   expect(fleet.secretsOf("fra").findKey(url("fra"))).toBeUndefined();
 });
 
-test("a cluster with hosts gets new credentials, but keeps its key and store", { timeout: 120_000 }, async () => {
+test("a cluster with hosts gets new credentials, but keeps its key and store", async () => {
   await outputOf(setStore(url("fra"), ...credentials("first")));
   const { key } = fleet.storeOf("fra");
   expect(key?.mode).toBe("encrypted");
@@ -67,7 +67,7 @@ test("doctor tests every store unless one is selected", async () => {
   for (const store of [shared, own]) expect(examined).toContain(`${store} is fully usable`);
 });
 
-test("the shared store is forgotten when its last cluster leaves", { timeout: 120_000 }, async () => {
+test("the shared store is forgotten when its last cluster leaves", async () => {
   const dir = new FleetDir(join(fleet.dir, "emptied"));
   const move = async (...flags: string[]): Promise<CommandResult> =>
     runPatina(["fleet", "move-store", newStore(), ...flags, "--dir", dir.dir]);

@@ -69,6 +69,13 @@ export const PLANTED_WORKERS = [
     test: ABSENCES,
   },
   {
+    name: "workers: a stale router decides that a region is silent",
+    file: "packages/operator/src/heartbeats.ts",
+    from: "b.ageMs - a.ageMs",
+    to: "a.ageMs - b.ageMs",
+    test: "ops/cli/src/commands/faulty-agents.slow.test.ts",
+  },
+  {
     name: "workers: time without a witness counts",
     file: "packages/endpoints/src/absences.ts",
     from: "previous.beganMs : sinceMs",

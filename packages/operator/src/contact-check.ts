@@ -3,8 +3,9 @@
  * restored index can list exactly the right apps, while the routers still call a region's lost hosts.
  */
 import { PatinaClient } from "@patina/api/client";
-import { type Answer, API } from "@patina/contract";
+import { API } from "@patina/contract";
 import type { Fleet, FleetAgent } from "./fleet-file.js";
+import type { RegionAtRouter } from "./heartbeats.js";
 import { mapLimited } from "./map-limited.js";
 import { persistentFindings } from "./repeated-check.js";
 
@@ -20,7 +21,6 @@ export interface Disconnection {
 
 /** Asks one agent. Throws if it does not respond. */
 type Check = () => Promise<Disconnection[]>;
-type RegionAtRouter = Answer<typeof API.listRegions>["regions"][number];
 
 /**
  * Returns the disconnections that last for `withinMs`. Agents that do not respond are left out, and so is a region

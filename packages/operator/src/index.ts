@@ -46,6 +46,7 @@ export {
   type OwnStore,
   withOnlyClusters,
 } from "./fleet-file.js";
+export { latestHeartbeats } from "./heartbeats.js";
 export { mapLimited } from "./map-limited.js";
 export { moveMachine, moveMachines } from "./move-machine.js";
 export { REGISTRAR_ROW_ID } from "./move-checks.js";

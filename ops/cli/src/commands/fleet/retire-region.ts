@@ -12,7 +12,15 @@ import { resolve } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited, useCaller, waitUntil } from "@patina/operator";
+import {
+  findRouter,
+  type Fleet,
+  GLOBAL_CLUSTER,
+  latestHeartbeats,
+  mapLimited,
+  useCaller,
+  waitUntil,
+} from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../../colours.js";
@@ -153,8 +161,9 @@ async function removeApps(
   if (hasNewBundles) await waitUntil(async () => (await isTrusted(router, region)) !== true, DISTRUSTED_WITHIN_MS);
   const known = (await router.call(API.listRegions)).regions.find((it) => it.region === region);
   if (known === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
+  const { ageMs } = (await latestHeartbeats(fleet.global))?.get(region) ?? known;
   const plan = [
-    `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard from it ${seconds(known.ageMs)} ago`,
+    `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard from it ${seconds(ageMs)} ago`,
     "answer `absent` for the apps that ran only there",
   ];
   if (!(await confirmOrReportDryRun(flags, plan))) return;

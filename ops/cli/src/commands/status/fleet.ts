@@ -1,7 +1,6 @@
 /** Gathers the state of the whole fleet for `patina status`. */
-import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { type Answer, API } from "@patina/contract";
+import { API } from "@patina/contract";
 import {
   byUrgency,
   type ClusterFacts,
@@ -16,18 +15,17 @@ import {
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
+  latestHeartbeats,
   mapLimited,
+  waitUntil,
 } from "@patina/operator";
 import { probeAgentState } from "./agents.js";
 import { type ClusterStatus, gatherClusterStatus } from "./cluster.js";
 import { fetchIndirectReports, gatherStatusIndirectly } from "./indirect.js";
 
-type Regions = Answer<typeof API.listRegions>;
-
 const TIMEOUT_MS = 3000;
-/** How often at most the routers are asked for heartbeats. A region that has just started needs time to send one. */
-const HEARTBEAT_POLLS_MAX = 12;
-const POLL_EVERY_MS = 500;
+/** A region that has just started needs time to send a heartbeat. */
+const HEARTBEAT_WITHIN_MS = 6000;
 
 /** Returns the status of every cluster, and the fleet's unhealthy apps, if any agent could list them. */
 export async function gatherFleetStatus(
@@ -82,15 +80,14 @@ async function overdueHeartbeats(
   regionStatuses: readonly ClusterStatus[],
 ): Promise<Map<string, number>> {
   const running = new Set(regionStatuses.flatMap(({ figures }) => (figures.ready > 0 ? figures.cluster : [])));
-  const ask = async ({ api }: FleetAgent): Promise<Regions> =>
-    new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions);
-  for (let poll = 1; ; poll++) {
-    const { regions } = await Promise.any(routers.map(ask)).catch((): Regions => ({ regions: [] }));
+  let overdueMsByRegion = new Map<string, number>();
+  await waitUntil(async () => {
+    const regions = [...((await latestHeartbeats(routers))?.values() ?? [])];
     const overdue = regions.filter(({ region, grade }) => grade !== "fresh" && running.has(region));
-    if (overdue.length === 0 || poll === HEARTBEAT_POLLS_MAX)
-      return new Map(overdue.map(({ region, ageMs }) => [region, ageMs]));
-    await delay(POLL_EVERY_MS);
-  }
+    overdueMsByRegion = new Map(overdue.map(({ region, ageMs }) => [region, ageMs]));
+    return overdue.length === 0;
+  }, HEARTBEAT_WITHIN_MS);
+  return overdueMsByRegion;
 }
 
 /** The maximum number of agents in a cluster that are tried, one after another, for the list of unhealthy apps. */

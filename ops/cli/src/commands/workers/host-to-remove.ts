@@ -16,6 +16,7 @@ import {
   type Fleet,
   GLOBAL_CLUSTER,
   isUnreachable,
+  latestHeartbeats,
   upgradeToHttps,
 } from "@patina/operator";
 import type { FleetDir, FleetHost } from "@patina/provisioning";
@@ -195,16 +196,14 @@ async function throwIfMayStillRun(fleet: Fleet, cluster: string, name: string): 
 }
 
 async function mayBeRunningOutOfReach(fleet: Fleet, cluster: string): Promise<boolean> {
-  const routerView = await findRouter(fleet)
-    .then(async (router) => router.call(API.listRegions))
-    .catch(() => undefined);
-  if (routerView === undefined) {
+  const heartbeats = await latestHeartbeats(fleet.global);
+  if (heartbeats === undefined) {
     // The routers do not respond either. Through a tunnel or a local socket, the command reaches only one agent, so the
     // others may well be running. With direct connections, assume that the cluster is down.
     const usesTunnelOrSocket = entryAgentOf(fleet) !== undefined;
     return usesTunnelOrSocket;
   }
-  const region = routerView.regions.find((it) => it.region === cluster);
+  const region = heartbeats.get(cluster);
   // If the routers have no recent heartbeat from the region either, it really is down.
   if (region?.grade !== "fresh") return false;
   // The region is running, and its heartbeat lists its agents' URLs. If one of those responds, the network is fine, and

@@ -1,16 +1,32 @@
-/** Commands stay right and quick beside a stale or silent worker. A small server sends each agent's answers. */
+/** Commands stay right and quick beside a stale or silent agent. A small server sends each agent's answers. */
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import type { FleetAgent } from "@patina/operator";
+import { FleetDir } from "@patina/provisioning";
 import { expect, onTestFinished, test } from "vitest";
 import { queryHistoryWithFallback } from "../steps/ask-journals.js";
 import { drainAndWaitIfAsked } from "../steps/draining.js";
 import { probeAgentState } from "./status/agents.js";
 import { gatherClusterStatus } from "./status/cluster.js";
+import { gatherFleetStatus } from "./status/fleet.js";
+import { findHostToRemove } from "./workers/host-to-remove.js";
 import { assertStopped } from "./workers/remove.js";
+
+const READY = {
+  ready: true,
+  reasons: [],
+  notes: [],
+  members: [],
+  self: { meta: { api: "http://127.0.0.1" } },
+  cut_off: false,
+  count: 0,
+};
 
 /** The agent sends `body` on every route. Without a body, it never responds. */
 async function startAgent(name: string, body?: object): Promise<FleetAgent> {
@@ -34,11 +50,9 @@ test("a drain waits for a stale worker, unless its borrowed lists have the drain
 });
 
 test("status counts the apps of a current worker, although a stale one comes first", async () => {
-  const self = { meta: { api: "http://127.0.0.1" } };
-  const ready = { ready: true, reasons: [], notes: [], members: [], self, cut_off: false };
   const iad = [
-    await startAgent("iad-1", { ...ready, impaired: true, count: 1 }),
-    await startAgent("iad-2", { ...ready, count: 2 }),
+    await startAgent("iad-1", { ...READY, impaired: true, count: 1 }),
+    await startAgent("iad-2", { ...READY, count: 2 }),
   ];
   const probed = await Promise.all(iad.map(probeAgentState));
   const { figures } = await gatherClusterStatus({ regions: { iad }, global: [] }, "iad", probed);
@@ -59,4 +73,33 @@ test("a refused removal says what gossip reports, because the host may have just
   const remove = (): void =>
     assertStopped([{ ...host, isRunning: true, wasRemoved: false }], { dir: ".", output: "json" });
   expect(remove).toThrow("gossip still lists the agent of worker iad-2 as alive");
+});
+
+/** A router whose last heartbeat from `iad` has this age. */
+async function startRouter(name: string, ageMs: number, apis: readonly string[] = []): Promise<FleetAgent> {
+  return startAgent(name, {
+    ...READY,
+    regions: [{ region: "iad", grade: ageMs > 15_000 ? "stale" : "fresh", ageMs, apis }],
+  });
+}
+
+test.for([
+  { agesMs: [40_000, 2000], unheardMs: undefined },
+  { agesMs: [40_000, 20_000, 30_000], unheardMs: 20_000 },
+])("status goes by the latest of the routers' heartbeats, $agesMs ms old", async ({ agesMs, unheardMs }) => {
+  const global = await Promise.all(agesMs.map(async (ageMs, n) => startRouter(`router-${n}`, ageMs)));
+  const { statuses } = await gatherFleetStatus({ regions: { iad: [await startAgent("iad-1", READY)] }, global });
+  expect(statuses.map(({ facts }) => [facts.cluster, facts.unheardMs])).toContainEqual(["iad", unheardMs]);
+});
+
+test("a stale router does not let a host be removed whose region runs out of reach", async () => {
+  const path = mkdtempSync(join(tmpdir(), "patina-stale-router-"));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  const dir = new FleetDir(join(path, "fleet"));
+  const { api } = await startAgent("iad-1");
+  const plan = await dir.init(["iad"], { locations: {} });
+  dir.write({ ...plan, machines: [{ cluster: "iad", name: "iad-1", address: "127.0.0.1", api }] });
+  const global = [await startRouter("router-1", 40_000, [api]), await startRouter("router-2", 2000, [api])];
+  const found = findHostToRemove({ regions: { iad: [] }, global }, dir, "iad-1", { region: "iad" });
+  await expect(found).rejects.toThrow("iad-1 may still be running");
 });

@@ -7,6 +7,7 @@ import { Agent, type ClientRequestArgs } from "node:http";
 import { connect, isIP, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
+import { forFirstRequest } from "@patina/system";
 import { isUntrusted } from "./client-errors.js";
 import { SpareConnections } from "./client-spares.js";
 
@@ -56,7 +57,7 @@ export class Connections extends Agent {
     const spare = this.#spares.take(serverKey);
     const opened = spare === undefined ? this.#open(target) : Promise.resolve(spare);
     const deliver = (socket: Socket): void => {
-      if (target.isAbandoned?.() !== true) return done?.(null, socket);
+      if (target.isAbandoned?.() !== true) return done?.(null, forFirstRequest(socket));
       this.#spares.keep(serverKey, socket);
       fail(new Error("the request was given up"));
     };

@@ -22,6 +22,7 @@ export { readSqlFiles } from "./text/sql-files.js";
 export { decodeText, readTextFile } from "./text/text-file.js";
 export { openText, type TextStream } from "./text/text-stream.js";
 export { raiseConnectAttemptTimeout } from "./connect-timeout.js";
+export { forFirstRequest } from "./first-request.js";
 export { fileFingerprint } from "./file-fingerprint.js";
 export { type NamedFile, writeTogether } from "./files-together.js";
 export { everySeconds, everySecondsWithoutOverlap, hasOverdueJobs, type Stop } from "./repeat.js";

@@ -7,7 +7,7 @@ import type { Agent as HttpAgent, ClientRequest } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
 import type { Socket } from "node:net";
 import { messageOf } from "@patina/base";
-import { hostCaContext, hostSettings } from "@patina/system";
+import { forFirstRequest, hostCaContext, hostSettings } from "@patina/system";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { proxyFor } from "./proxy-choice.js";
@@ -63,7 +63,7 @@ class ProxyTunnelAgent extends HttpsProxyAgent<string> {
     const socket = await super.connect(request, secured).catch((thrown: unknown) => {
       throw new ProxyUnreachableError(`${proxy}: ${messageOf(thrown)}`);
     });
-    if (status === 200) return socket;
+    if (status === 200) return forFirstRequest(socket);
     socket.destroy();
     const answer = `${proxy} answers ${status} for ${options.host}:${options.port}`;
     throw status >= 500 ? new ProxyUnreachableError(answer) : new ProxyRefusedError(answer);

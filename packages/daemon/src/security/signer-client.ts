@@ -12,7 +12,7 @@ import { errorOf } from "@patina/api";
 import { AppError, asAppError, messageOf, must } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
 import { canonicalHost, hostNamesOf, judgeCertificate, type KeyPair, ParsedCertificate } from "@patina/security";
-import { systemNow } from "@patina/system";
+import { forFirstRequest, systemNow } from "@patina/system";
 import { signerUrls } from "./enrolled-files.js";
 
 /** The timeout of a whole call, after which the signer counts as unreachable. */
@@ -116,7 +116,7 @@ function assertSigner(
 async function post(socket: TLSSocket, host: string, { url, path }: SignerCall, body: string): Promise<unknown> {
   if (socket.destroyed) throw new Error("it has closed the connection");
   const headers = { host, "content-type": "application/jose", "content-length": Buffer.byteLength(body) };
-  const httpRequest = request({ createConnection: () => socket, method: "POST", path, headers });
+  const httpRequest = request({ createConnection: () => forFirstRequest(socket), method: "POST", path, headers });
   const [response] = (await once(httpRequest.on("error", () => undefined).end(body), "response")) as [IncomingMessage];
   const pieces: Buffer[] = [];
   let bytes = 0;

@@ -4,7 +4,9 @@
  */
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request as plainRequest } from "node:http";
-import { request as secureRequest } from "node:https";
+import { Agent, type RequestOptions, request as secureRequest } from "node:https";
+import type { Socket } from "node:net";
+import { forFirstRequest } from "@patina/system";
 import { type Attempt, dial, trustOf } from "./connection.js";
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
@@ -29,6 +31,13 @@ export interface CheckRequest {
   readonly body: string;
 }
 
+/** Starts TLS on the request's `socket`, and closes the connection after the response. */
+class OneRequestAgent extends Agent {
+  override createConnection(options: RequestOptions): Socket {
+    return forFirstRequest(super.createConnection(options) as Socket);
+  }
+}
+
 export async function sendRequest(attempt: Attempt, checkRequest: CheckRequest): Promise<Reply> {
   const { check, signal } = attempt;
   const { url, method, body } = checkRequest;
@@ -42,8 +51,8 @@ export async function sendRequest(attempt: Attempt, checkRequest: CheckRequest):
   // Unless `servername` is set, Node's HTTPS agent takes the TLS name from the `Host` header.
   const request =
     url.protocol === "https:"
-      ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: false })
-      : plainRequest(url, { ...options, createConnection: () => socket });
+      ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: new OneRequestAgent() })
+      : plainRequest(url, { ...options, createConnection: () => forFirstRequest(socket) });
   request.on("error", () => undefined).end(body); // Closing the connection raises an error.
   return replyTo(request);
 }

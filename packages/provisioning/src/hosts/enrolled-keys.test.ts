@@ -18,7 +18,7 @@ import { needsOtherUsers } from "@patina/base/testing";
 import { formatKeyring, newKeyring } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { systemNow } from "@patina/system";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.js";
 
 const AGENT = 61_001;
@@ -67,6 +67,18 @@ describe("root in the agent's directory", needsOtherUsers(), () => {
     const certificate = await install();
     expect(readFileSync(join(tls, "member.crt"), "utf8")).toBe(certificate);
     expect(owners()).toEqual(new Set([AGENT]));
+  });
+
+  test("needs to change owners only if some are wrong, and says so if it cannot", async () => {
+    await install();
+    vi.stubEnv("PATH", dir);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const certificate = await install();
+    expect(readFileSync(join(tls, "member.crt"), "utf8")).toBe(certificate);
+
+    chownSync(join(tls, "member.crt"), 0, 0);
+    const hint = expect.stringContaining(`chown -hR ${AGENT}:${AGENT} ${tls}`) as string;
+    await expect(install()).rejects.toMatchObject({ code: "config-invalid", hint });
   });
 
   test("changes none of its own files through the agent's link", async () => {

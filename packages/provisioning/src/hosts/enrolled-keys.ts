@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, lchownSync, lstatSync, mkdtempSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
 import { KEY_FILE_NAME } from "@patina/checkpoint";
 import { enrolledPaths, type Issued, storeIssued } from "@patina/daemon";
 import { authoritiesIn, type Credentials } from "@patina/security";
@@ -36,8 +37,16 @@ interface KeyHolder {
  * because its key stays the same and `ca.crt` always contains its certificate's CA.
  */
 export function installKeys(home: string, issued: Issued, host: KeyHolder, before: Credentials | undefined): void {
-  makeDirectoryDurably(home);
-  asOwnerOf(home, () => writeKeys(home, issued, host, before));
+  try {
+    makeDirectoryDurably(home);
+    asOwnerOf(home, () => writeKeys(home, issued, host, before));
+  } catch (cause) {
+    if (!["ENOSPC", "EDQUOT"].includes((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
+    throw new AppError("disk-full", `cannot write this host's keys to ${home}: ${messageOf(cause)}`, {
+      cause,
+      hint: "Free space on that disk, and run the command again.",
+    });
+  }
 }
 
 function writeKeys(home: string, issued: Issued, { key, address }: KeyHolder, before: Credentials | undefined): void {
@@ -96,9 +105,21 @@ function asOwnerOf(home: string, work: () => void): void {
   const { uid, gid } = statSync(home);
   const owner = { uid, gid, groups: [gid] };
   if (process.geteuid?.() !== 0 || uid === 0 || !canReach(owner, home)) return work();
-  // Root may have copied files here. Unlike a walk by paths, `chown -hR` is safe if a directory becomes a link meanwhile.
-  if (isDirectory(join(home, "tls"))) execFileSync("chown", ["-hR", `${uid}:${gid}`, join(home, "tls")]);
+  takeOverCopiedFiles(join(home, "tls"), owner);
   asUserSync(owner, work);
+}
+
+/** Root may have copied files here. Unlike a walk by paths, `chown -hR` is safe if a directory becomes a link meanwhile. */
+function takeOverCopiedFiles(dir: string, { uid, gid }: UserIds): void {
+  if (!isDirectory(dir) || pathsBelow(dir).every((path) => lstatSync(path).uid === uid)) return;
+  try {
+    execFileSync("chown", ["-hR", `${uid}:${gid}`, dir], { stdio: "pipe" });
+  } catch (cause) {
+    throw new AppError("config-invalid", `cannot give ${dir} to the agent's user: ${messageOf(cause).trim()}`, {
+      cause,
+      hint: `Make the disk writable, and run \`chown -hR ${uid}:${gid} ${dir}\`.`,
+    });
+  }
 }
 
 function canReach(user: UserIds, path: string): boolean {

@@ -61,9 +61,10 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
  * if the result is unknown.
  */
 export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
+  const query = { at: parseTimeForApi(at) };
   const fleet = await loadFleetForReading(options);
   const ask = async (client: PatinaClient) => {
-    const found = await client.call(API.getPastMachines, { path: { app }, query: { at: parseTimeForApi(at) } });
+    const found = await client.call(API.getPastMachines, { path: { app }, query });
     if (fleet.global.length > 0) return found;
     // No routers (`fleet.global`) are known, so a worker has answered for its own region. If that worker is isolated,
     // the fleet may have gained a region without its knowledge. A live lookup shows whether regions may be missing.

@@ -64,9 +64,17 @@ export const PLANTED_WORKERS = [
   {
     name: "workers: an isolated half removes the other half",
     file: "packages/endpoints/src/absences.ts",
-    from: "ABSENCE_MS.withoutDeparture && isUndivided()",
+    from: "ABSENCE_MS.withoutDeparture && isUndivided() === true",
     to: "ABSENCE_MS.withoutDeparture",
     test: ABSENCES,
+  },
+  {
+    name: "workers: half of a standalone fleet removes the other half",
+    file: "regional/src/routers/region-finder.ts",
+    from: "systemNow().monotonicMs) : undefined;",
+    to: "systemNow().monotonicMs) : true;",
+    test: "ops/e2e/src/workers/standalone-removal.proof.test.ts",
+    complaint: /removed/,
   },
   {
     name: "workers: a stale router decides that a region is silent",

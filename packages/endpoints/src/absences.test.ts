@@ -43,11 +43,23 @@ test("half of a region waits a day longer", () => {
   expect([isRemovedAt(LIMIT_MS - 1), isRemovedAt(LIMIT_MS)]).toEqual([undefined, true]);
 });
 
-test("half of a region removes nobody unless a router rules out a partition", () => {
+test.for([false, undefined])("half of a region removes nobody if a router's confirmation is %s", (isUndivided) => {
   const host = { id: "a", sinceMs: 0, isDeparted: false, record: undefined };
-  expect(new AbsenceTracker(1).recordsToWrite([host], LIMIT_MS, DROP_MS, () => false)).toEqual([
+  expect(new AbsenceTracker(1).recordsToWrite([host], LIMIT_MS, DROP_MS, () => isUndivided)).toEqual([
     [host, { awayMs: DROP_MS }],
   ]);
+});
+
+test("a region without routers removes a departed host, and later drops its rows", () => {
+  const due = (record?: AbsenceRecord): unknown =>
+    new AbsenceTracker(1).recordsToWrite(
+      [{ id: "a", sinceMs: 0, isDeparted: true, record }],
+      LIMIT_MS,
+      DROP_MS,
+      () => undefined,
+    )[0]?.[1];
+  const removed = { awayMs: DROP_MS, isRemoved: true } as const;
+  expect([due(), due(removed)]).toEqual([removed, { ...removed, droppedIn: 1 }]);
 });
 
 test("witnessed time adds up over restarts, and the time between them does not count", () => {

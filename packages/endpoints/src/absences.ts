@@ -65,13 +65,14 @@ export class AbsenceTracker {
    * Rows are dropped only if `isUndivided` confirms that there is no network partition. Otherwise the two sides would
    * drop each other's rows, and all machines would briefly be missing when the sides reconnect. A removal that no
    * majority supports needs the same confirmation, or an isolated agent would regard itself as the whole region, and
-   * report its old lists as current.
+   * report its old lists as current. Without routers, `isUndivided` returns undefined. Such a removal then never
+   * happens, but rows are still dropped, because a majority has seen their host depart.
    */
   recordsToWrite<T extends AbsentHost>(
     absentHosts: readonly T[],
     limitMs: number,
     nowMs: number,
-    isUndivided: () => boolean,
+    isUndivided: () => boolean | undefined,
   ): [T, AbsenceRecord][] {
     const previousTimers = this.#timers;
     this.#timers = new Map();
@@ -94,14 +95,17 @@ export class AbsenceTracker {
     { record, isDeparted }: AbsentHost,
     awayMs: number,
     limitMs: number,
-    isUndivided: () => boolean,
+    isUndivided: () => boolean | undefined,
   ): AbsenceRecord | undefined {
     if (record?.isRemoved !== true) {
-      const isDue = isDeparted ? awayMs >= limitMs : awayMs >= limitMs + ABSENCE_MS.withoutDeparture && isUndivided();
+      const isDue = isDeparted
+        ? awayMs >= limitMs
+        : awayMs >= limitMs + ABSENCE_MS.withoutDeparture && isUndivided() === true;
       if (isDue) return { awayMs, isRemoved: true };
     } else {
       const dropAfterMs = limitMs + ABSENCE_MS.rowsKept;
-      if (awayMs >= dropAfterMs && isUndivided()) return { awayMs, isRemoved: true, droppedIn: this.#generation };
+      if (awayMs >= dropAfterMs && isUndivided() !== false)
+        return { awayMs, isRemoved: true, droppedIn: this.#generation };
     }
     const unrecordedMs = awayMs - (record?.awayMs ?? 0);
     return unrecordedMs >= ABSENCE_MS.recordEvery ? { ...record, awayMs } : undefined;

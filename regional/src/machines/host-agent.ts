@@ -39,7 +39,7 @@ export interface HostAgent extends Pick<
  */
 export interface RouterReports {
   /** Whether the routers confirm that no other side of a partition is publishing for this region. */
-  isUndivided(): boolean;
+  isUndivided(): boolean | undefined;
   /**
    * The roll call: the agents of this region that have contacted a router recently. Undefined if no router has
    * responded.

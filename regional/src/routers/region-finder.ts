@@ -99,11 +99,11 @@ export class PeerFinder implements RouterReports {
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
-  /** True if the routers confirm that nobody is publishing from behind a partition, or if there are no routers. */
-  isUndivided(): boolean {
+  /** Whether the routers confirm that nobody is publishing from behind a partition. Undefined without routers. */
+  isUndivided(): boolean | undefined {
     this.#isEarlyPollRequested = true;
     const hasRouters = this.#routers.urlsInOrderFor(this.#daemon.database.cluster.name).length > 0;
-    return !hasRouters || this.#otherAgents.isUndivided(systemNow().monotonicMs);
+    return hasRouters ? this.#otherAgents.isUndivided(systemNow().monotonicMs) : undefined;
   }
 
   /**

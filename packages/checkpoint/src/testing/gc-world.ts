@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect } from "vitest";
+import { expect } from "vitest";
 import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { readChain } from "../manifest/read-chain.js";
 import { chunkPrefix } from "../manifest/keys.js";
@@ -18,16 +18,9 @@ import { prune, type PruneOptions, type PruneReport } from "../gc/prune.js";
 export const HOUR = 3_600_000;
 export const DAY = 24 * HOUR;
 export const START = Date.UTC(2026, 0, 1);
-const dir = mkdtempSync(join(tmpdir(), "patina-gc-"));
-afterAll(() => rmSync(dir, { recursive: true }));
 
 /** Images of two chunks. Images of the same seed are equal, and so are their objects. */
 const IMAGE_BYTES = 20_000;
-const imagePath = async (seed: number): Promise<string> => {
-  const path = join(dir, `image-${seed}`);
-  await writeSampleImage(path, IMAGE_BYTES, seed);
-  return path;
-};
 
 /** A bucket with a clock, whose requests can be counted and interrupted. */
 export class World {
@@ -55,7 +48,14 @@ export class World {
   async take(seed: number, objects: ObjectStore = this.bucket, more: Partial<CheckpointFacts> = {}): Promise<Manifest> {
     const facts = sampleFacts({ takenAtMs: this.nowMs, ...more });
     const limits = { chunkBytes: 16_384, concurrency: 1 };
-    return takeCheckpoint({ objects, cluster: "iad", path: await imagePath(seed), facts, limits });
+    const dir = mkdtempSync(join(tmpdir(), "patina-gc-"));
+    try {
+      const path = join(dir, "image");
+      await writeSampleImage(path, IMAGE_BYTES, seed);
+      return await takeCheckpoint({ objects, cluster: "iad", path, facts, limits });
+    } finally {
+      rmSync(dir, { recursive: true });
+    }
   }
 
   async verifiedBase(seed: number): Promise<Manifest> {

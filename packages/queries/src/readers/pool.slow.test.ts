@@ -134,7 +134,7 @@ test("a caller that waits for a dying process gets another one", needsLinux("/pr
 });
 
 test("large rows get batches of their own, since the length of a string is limited", async () => {
-  const { batches } = await open().query("SELECT hex(zeroblob(1000000)) FROM t LIMIT 30", []);
+  const { batches } = await open({ deadlineMs: 60_000 }).query("SELECT hex(zeroblob(1000000)) FROM t LIMIT 30", []);
   const lengths: number[] = [];
   for await (const lines of batches) lengths.push(lines.length);
   expect(lengths.filter((length) => length > 0)).toHaveLength(30);

@@ -21,7 +21,7 @@ export const PLANTED_YEAR = [
     to: 'if (app !== "web") this.#topics.changed(app);',
     test: YEAR,
     env: ONE_EPISODE,
-    complaint: /endpoints: \w+ of web at \S+: dead/,
+    complaint: /endpoints: \w+ of web at \S+: (dead|missing)/,
   },
   {
     name: "year: a revoked certificate is accepted",

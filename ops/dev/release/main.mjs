@@ -50,7 +50,8 @@ async function tour(release) {
 async function runTests() {
   const bin = join(await prepareNode(PACKAGED_NODE.version), "bin");
   const env = { PATH: bin + delimiter + process.env["PATH"] };
-  const printed = run(join(bin, "node"), RELEASE_TESTS, { env });
+  // Enrolment needs several loopback addresses, so it cannot be among the tests that also run as on macOS.
+  const printed = run(join(bin, "node"), [...RELEASE_TESTS, "security/enrol.slow"], { env });
   say(`ok   the tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
 }
 

@@ -34,5 +34,5 @@ export function say(text) {
 export const RELEASE_TESTS = [
   "ops/dev/test.mjs",
   ..."packages/ regional/src/ global/src/ ops/bench/ ops/cli/ ops/dev/ ops/manual/ ops/testkit/".split(" "),
-  ..."sim/src/explore/ setup/three-jobs setup/dev-fleet security/enrol.slow".split(" "),
+  ..."sim/src/explore/ setup/three-jobs setup/dev-fleet".split(" "),
 ];

@@ -4,7 +4,9 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RELEASE_TESTS, root, run, say } from "./run.mjs";
 
-const PROGRAMS = "bash cat cp curl env git id ls mkdir nice node npm pgrep ps rm sed sh tar test zsh".split(" ");
+const PROGRAMS = "bash cat cp curl env git id ls mkdir mktemp nice node npm pgrep ps rm sed sh tar tee test zsh".split(
+  " ",
+);
 /** Paths of sockets are short, and a Mac's directory for temporary files takes half of that. It also lies behind a link. */
 const TMPDIR_CHARACTERS = 49;
 const ONE_ADDRESS =

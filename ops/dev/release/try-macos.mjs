@@ -4,9 +4,7 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RELEASE_TESTS, root, run, say } from "./run.mjs";
 
-const PROGRAMS = "bash cat cp curl env git id ls mkdir mktemp nice node npm pgrep ps rm sed sh tar tee test zsh".split(
-  " ",
-);
+const PROGRAMS = "bash cat cp curl env git id ls mkdir mktemp nice node npm pgrep ps rm sed sh tar tee test zsh";
 /** Paths of sockets are short, and a Mac's directory for temporary files takes half of that. It also lies behind a link. */
 const TMPDIR_CHARACTERS = 49;
 const ONE_ADDRESS =
@@ -20,7 +18,7 @@ export function tryLikeMacos(dir) {
   ];
   for (const path of [bin, real]) mkdirSync(path);
   symlinkSync(real, tmp);
-  for (const program of PROGRAMS) {
+  for (const program of PROGRAMS.split(" ")) {
     const found = process.env["PATH"].split(delimiter).find((it) => existsSync(join(it, program)));
     if (found !== undefined) symlinkSync(join(found, program), join(bin, program));
   }

@@ -1,7 +1,7 @@
 /**
  * `npm test` runs the quick tier, and `npm run test:slow` the slow one. Further arguments go to vitest. With any of them,
  * `npm test` selects from both tiers. After `--proof`, or if an argument contains `.proof`, it selects from all three and
- * uses the full sizes.
+ * uses the full sizes. It then runs on the packaged Node.js, as the other commands for proofs do.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -18,7 +18,8 @@ function tiers() {
 
 const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", ...args];
 const env = { ...process.env, NO_COLOR: "1", PATINA_TIERS: tiers() };
-const child = spawn(process.execPath, vitest, { cwd: root, env, stdio: "inherit" });
+const node = env.PATINA_TIERS.includes("proof") ? "ops/dev/on-packaged-node.sh" : process.execPath;
+const child = spawn(node, vitest, { cwd: root, env, stdio: "inherit" });
 child.on("error", (error) => {
   process.stderr.write(`cannot start the test runner: ${error.message}\n`);
   process.exitCode = 1;

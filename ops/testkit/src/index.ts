@@ -27,7 +27,7 @@ export {
   type Started,
   startProgram,
 } from "./processes/commands.js";
-export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaIn } from "./processes/programs.js";
+export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaCommand, patinaIn } from "./processes/programs.js";
 export { RESTART_AFTER_MS, scheduleHostsTogether, Service } from "./processes/service.js";
 export { heldAfterRenameOf, killedAtRename, STRACE, syncsIn, withTracedSyncs } from "./processes/traced-syncs.js";
 export { run } from "./sandbox/command.js";

@@ -3,7 +3,7 @@ import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
-import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, patinaIn, type Service } from "@patina/testkit";
+import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, patinaCommand, type Service } from "@patina/testkit";
 import { GLOBAL } from "./cases.js";
 import { guideConfigOf, portOf, withResolvers } from "./haproxy.js";
 import { APP, type HostOrder, META_FILE } from "./host/order.js";
@@ -140,7 +140,7 @@ export class Stage {
     const release = this.#upgraded.has(worker) ? CHECKOUT : (this.#order.lastRelease ?? CHECKOUT);
     const places = ["--services", servicesOf(worker), "--state", join(worker.disk, "registrar")];
     const flags = ["--agent", `unix:${worker.socket}`, "--address", worker.ip, ...places];
-    return [process.execPath, patinaIn(release), "register", ...flags];
+    return patinaCommand(release, "register", ...flags);
   }
 
   #startPrograms(worker: Host, token: string): Programs {

@@ -11,7 +11,7 @@ import type { Computer, FleetNetwork, Ports } from "../fleet-network.js";
 import { hostNameOf } from "../loopback/names.js";
 import { Agent } from "../processes/agent.js";
 import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.js";
-import { agentCommand, type CommandLine, patinaIn } from "../processes/programs.js";
+import { agentCommand, type CommandLine, isNode, patinaCommand } from "../processes/programs.js";
 import { Service } from "../processes/service.js";
 import { Registrar } from "./registrar.js";
 import { type Settings, withSettings } from "./settings.js";
@@ -176,7 +176,7 @@ export class Host extends Agent {
 
   /** Like `join`, with the command of the release in this directory. */
   async joinAs(release: string, args: readonly string[]): Promise<CommandResult> {
-    return this.run([process.execPath, patinaIn(release), ...this.joinArguments(args)]);
+    return this.run(patinaCommand(release, ...this.joinArguments(args)));
   }
 
   /** The arguments of a `patina` command that joins with this host's directories, and starts nothing. */
@@ -330,6 +330,6 @@ export class Host extends Agent {
 
   /** Only Node programs get the host's clock: libfaketime does not work with every allocator. */
   #envOf([program]: CommandLine): Environment {
-    return program === process.execPath ? this.env : {};
+    return isNode(program) ? this.env : {};
   }
 }

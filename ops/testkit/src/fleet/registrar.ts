@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { stringify } from "smol-toml";
-import { type CommandLine, patinaIn } from "../processes/programs.js";
+import { type CommandLine, patinaCommand } from "../processes/programs.js";
 import { Service } from "../processes/service.js";
 import { until } from "../until.js";
 import type { Host } from "./host.js";
@@ -61,5 +61,5 @@ export class Registrar extends Service {
 function commandOn({ etc, cluster, release, socket }: Host): CommandLine {
   const file = join(etc, `${cluster}.register.env`);
   const flags = must(/^REGISTER_FLAGS="(.*)"$/m.exec(readFileSync(file, "utf8"))?.[1], `the flags in ${file}`);
-  return [process.execPath, patinaIn(release), "register", "--agent", `unix:${socket}`, ...flags.split(" ")];
+  return patinaCommand(release, "register", "--agent", `unix:${socket}`, ...flags.split(" "));
 }

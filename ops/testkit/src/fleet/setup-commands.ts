@@ -1,7 +1,7 @@
 /** Runs the commands that set a fleet up, and decides which of them need a process of their own. */
 import type { ConditionsFile } from "../loopback/conditions-file.js";
 import { type Environment, outputOf, runPatina } from "../processes/commands.js";
-import { CHECKOUT, patinaIn } from "../processes/programs.js";
+import { CHECKOUT, patinaCommand } from "../processes/programs.js";
 import { CommandThread } from "./command-thread.js";
 import type { Host } from "./host.js";
 import type { FleetOptions } from "./options.js";
@@ -34,7 +34,7 @@ export class SetupCommands {
 
   async onHost(host: Host, args: readonly string[]): Promise<string> {
     const env = { ...withoutPatinaVariables(), ...host.env };
-    const command = [process.execPath, patinaIn(this.#installed), ...args] as const;
+    const command = patinaCommand(this.#installed, ...args);
     return outputOf(this.#needsProcess(this.#installed, host) ? host.run(command, env) : this.#thread.run(args, env));
   }
 

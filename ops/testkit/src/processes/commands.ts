@@ -5,7 +5,7 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import type { Role } from "@patina/security";
 import { expectThat } from "../until.js";
-import { agentCommand, CHECKOUT, patinaIn } from "./programs.js";
+import { agentCommand, CHECKOUT, nodeOf, patinaIn } from "./programs.js";
 
 /** Variables besides those of this process. `undefined` takes one away. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -75,7 +75,7 @@ export async function runPatina(
   env: Environment = {},
   release = CHECKOUT,
 ): Promise<CommandResult> {
-  return runCommand(process.execPath, [patinaIn(release), ...args], { ...QUICK_START, ...env });
+  return runCommand(nodeOf(release), [patinaIn(release), ...args], { ...QUICK_START, ...env });
 }
 
 /** For an agent that is expected to refuse its start. */

@@ -1,10 +1,23 @@
 /** Where Patina's built programs are, in this checkout or in the directory of another release. */
-import { join, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
 import type { Role } from "@patina/security";
 
 export const CHECKOUT = resolve(import.meta.dirname, "../../../..");
 
 export type CommandLine = readonly [program: string, ...args: string[]];
+
+/** Releases before 0.6.0 have faults on the packaged Node.js, so `buildRelease` links Node.js 20 to this name in them. */
+export const OWN_NODE = "node";
+
+export function nodeOf(release: string): string {
+  const own = join(release, OWN_NODE);
+  return existsSync(own) ? own : process.execPath;
+}
+
+export function isNode(program: string): boolean {
+  return program === process.execPath || basename(program) === OWN_NODE;
+}
 
 export function patinaIn(release: string): string {
   return join(release, "ops/cli/bin/patina.js");
@@ -13,7 +26,12 @@ export function patinaIn(release: string): string {
 /** The `patina` command of this checkout. */
 export const PATINA = patinaIn(CHECKOUT);
 
+/** A command line for the `patina` command of this release. */
+export function patinaCommand(release: string, ...args: readonly string[]): CommandLine {
+  return [nodeOf(release), patinaIn(release), ...args];
+}
+
 /** The agent ends with the process that has started it, however that ends. */
 export function agentCommand(role: Role, config: string, release = CHECKOUT): CommandLine {
-  return [process.execPath, join(release, role, "bundle/main.js"), "--config", config, "--exit-with-parent"];
+  return [nodeOf(release), join(release, role, "bundle/main.js"), "--config", config, "--exit-with-parent"];
 }

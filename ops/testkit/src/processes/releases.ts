@@ -1,23 +1,23 @@
 /** Builds an earlier release from this repository's history, once, so that real agents of it can run beside today's. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { skipBecause, type SkipOptions } from "@patina/base/testing";
-import { CHECKOUT } from "./programs.js";
+import { CHECKOUT, nodeOf, OWN_NODE } from "./programs.js";
 
-const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82"] as const;
+const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82", "467b11b62"] as const;
 export type Release = (typeof RELEASES)[number];
 
-/** Version 0.5.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
-export const LAST_RELEASE: Release = "6f3983d82";
+/** Version 0.6.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
+export const LAST_RELEASE: Release = "467b11b62";
 
 /** Version 0.1.0. These build only with all tools, and keep the compiled SQLite in its package. */
 const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];
-const SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
-const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
-const QUICK = COMPILED.replace(/node$/, "quick.node");
-/** Earlier releases know only the full module's name, so this file records that a build has the quick one. */
-const QUICK_MARK = "has-quick-sqlite";
+const EARLY_SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
+/** Node.js 20 has the ABI version 115. */
+const LEGACY_SQLITE = `native/${process.platform}-${process.arch}-115/better_sqlite3-12.11.1.node`;
+/** Version 0.6.0 is the first that works on the packaged Node.js. */
+const FIRST_ON_PACKAGED_NODE: Release = "467b11b62";
 
 /** False in a copy of the source without its history. */
 export function hasRelease(commit: Release): boolean {
@@ -47,8 +47,8 @@ export function commitNamed(name: string): string {
 /** Returns its directory. `commit` is a release or any other hash. Needs git and an npm registry. */
 export function buildRelease(commit: string): string {
   const dir = join(CHECKOUT, "release", commit);
-  const isBuilt = (): boolean => existsSync(join(dir, "ops/cli/bundle/main.js"));
-  replaceQuickSqlite(dir);
+  const isBuilt = (): boolean =>
+    existsSync(join(dir, "ops/cli/bundle/main.js")) && (!isLegacy(commit) || existsSync(join(dir, OWN_NODE)));
   if (isBuilt()) return dir;
   process.stderr.write(`building ${commit} in ${dir}\n`);
   mkdirSync(join(CHECKOUT, "release"), { recursive: true });
@@ -56,6 +56,7 @@ export function buildRelease(commit: string): string {
   const own = mkdtempSync(`${dir}-`);
   try {
     buildIn(own, commit);
+    if (!isBuilt()) rmSync(dir, { recursive: true, force: true });
     renameSync(own, dir);
   } catch (thrown) {
     if (!isBuilt()) throw thrown;
@@ -65,24 +66,32 @@ export function buildRelease(commit: string): string {
   return dir;
 }
 
-/** A benchmark must not compare today's full module with a quick one in the earlier release. */
-function replaceQuickSqlite(dir: string): void {
-  if (!existsSync(join(dir, QUICK_MARK)) || !existsSync(join(CHECKOUT, COMPILED))) return;
-  const copy = join(dir, `sqlite-${process.pid}.new`);
-  cpSync(join(CHECKOUT, COMPILED), copy);
-  renameSync(copy, join(dir, isEarlyRelease(dir) ? SQLITE : COMPILED));
-  rmSync(join(dir, QUICK_MARK), { force: true });
+function isLegacy(commit: string): boolean {
+  return spawnSync("git", ["-C", CHECKOUT, "merge-base", "--is-ancestor", FIRST_ON_PACKAGED_NODE, commit]).status !== 0;
 }
 
 function buildIn(dir: string, commit: string): void {
   const inDir = { cwd: dir, stdio: "inherit" } as const;
   execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), commit], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
+  if (isLegacy(commit)) symlinkSync(legacyNode(), join(dir, OWN_NODE));
+  // Sharing the compiled SQLite saves minutes, and gives both sides of a benchmark the same one.
+  mkdirSync(join(CHECKOUT, "native"), { recursive: true });
+  symlinkSync("../../native", join(dir, "native"));
   const isEarly = EARLY.some((release) => commit.startsWith(release));
-  if (isEarly) execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
-  // Saves minutes. Its build compiles the module if this checkout has none.
-  const compiled = [COMPILED, QUICK].find((path) => existsSync(join(CHECKOUT, path)));
-  if (compiled !== undefined) cpSync(join(CHECKOUT, compiled), join(dir, isEarly ? SQLITE : COMPILED));
-  if (compiled === QUICK) writeFileSync(join(dir, QUICK_MARK), "");
-  execFileSync(process.execPath, ["ops/dev/ready.mjs", ...(isEarly ? [] : ["run"])], inDir);
+  if (isEarly) {
+    execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
+    cpSync(join(CHECKOUT, LEGACY_SQLITE), join(dir, EARLY_SQLITE));
+  }
+  // Only the later releases know `--quick`, with which they accept either build of SQLite.
+  const flags = isLegacy(commit) ? [] : ["--quick"];
+  execFileSync(nodeOf(dir), ["ops/dev/ready.mjs", ...(isEarly ? [] : ["run", ...flags])], inDir);
+}
+
+/** Downloads Node.js 20 and compiles SQLite for it, if necessary. */
+function legacyNode(): string {
+  const args = [join(CHECKOUT, "ops/dev/release/node-bin.mjs"), "legacy"];
+  const bin = execFileSync(process.execPath, args, { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
+  // The link must outlast this checkout, which may be a temporary copy.
+  return realpathSync(join(bin.trim(), "node"));
 }

@@ -1,0 +1,39 @@
+/**
+ * Prints the directory that has a Node.js binary, and downloads that binary if necessary.
+ *
+ *   node-bin.mjs packaged   the Node.js in today's packages
+ *   node-bin.mjs legacy     the Node.js for releases before 0.6.0, after compiling SQLite for it
+ *   node-bin.mjs own        the running Node.js
+ */
+import { dirname, join } from "node:path";
+import { fetchNode, KIND, LEGACY_NODE, PACKAGED_NODE, prepareNode } from "./nodes.mjs";
+import { run } from "./run.mjs";
+
+const OWN = dirname(process.execPath);
+
+async function binOf(choice) {
+  if (choice === "own") return OWN;
+  if (choice === "legacy") return join(await prepareNode(LEGACY_NODE), "bin");
+  if (choice !== "packaged") throw new Error(`PATINA_TEST_NODE must be "packaged" or "own", not "${choice}".`);
+  if (!(KIND in PACKAGED_NODE.checksums)) {
+    process.stderr.write(`Patina has no packages for ${KIND}, so this run uses your Node.js ${process.version}.\n`);
+    return OWN;
+  }
+  try {
+    const bin = join(fetchNode(PACKAGED_NODE.version, KIND), "bin");
+    run(join(bin, "node"), ["--version"]); // It needs glibc.
+    return bin;
+  } catch (cause) {
+    const remedy = "To use your own Node.js instead, set PATINA_TEST_NODE=own.";
+    throw new Error(`Cannot use the packaged Node.js ${PACKAGED_NODE.version}: ${cause.message.trim()}\n${remedy}`, {
+      cause,
+    });
+  }
+}
+
+try {
+  process.stdout.write(`${await binOf(process.argv[2])}\n`);
+} catch (error) {
+  process.stderr.write(`${error.message}\n`);
+  process.exitCode = 2;
+}

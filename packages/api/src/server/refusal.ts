@@ -19,9 +19,9 @@ const TIMED_OUT = "ERR_HTTP_REQUEST_TIMEOUT";
 const refused = new WeakSet<Socket>();
 
 /** Sends the error and closes the connection. */
-export async function refuse(thrown: unknown, stream: Socket): Promise<void> {
+export async function refuse(thrown: unknown, stream: Socket, overrides: { status?: number } = {}): Promise<void> {
   refused.add(stream);
-  const problem = problemResponse(thrown);
+  const problem = problemResponse(thrown, overrides);
   const body = await problem.text();
   const headers = [...problem.headers].map(([name, value]) => `${name}: ${value}\r\n`).join("");
   const length = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`;

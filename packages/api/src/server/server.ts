@@ -18,6 +18,7 @@ import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, t
 import { refuseUnreadable } from "./refusal.js";
 import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
 import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js";
+import { ServerRequest } from "./upgrades.js";
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
 const REQUEST_MS_MAX = 3_600_000;
@@ -59,7 +60,12 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
     guard?.admit(apiRequestOf(request, anonymous, request.socket), { ...need, route: `GET ${path}` });
   const { headerBytesMax } = limits;
   const server = createServer(
-    { requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: IDLE_MS_MAX, maxHeaderSize: headerBytesMax },
+    {
+      IncomingMessage: ServerRequest,
+      requestTimeout: REQUEST_MS_MAX,
+      keepAliveTimeout: IDLE_MS_MAX,
+      maxHeaderSize: headerBytesMax,
+    },
     afterOverdueJobs((request, response) => destroyOnError(request.socket, () => listener(request, response))),
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));

@@ -1,10 +1,11 @@
 /** Upgrade requests that are not for our sockets, and requests beyond a listener's limits. */
 import { once } from "node:events";
+import { Agent, type IncomingMessage, request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { Hono } from "hono";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import type { Port } from "./port.js";
 import { serveApi } from "./server.js";
@@ -48,16 +49,46 @@ async function answerTo(request: string): Promise<string> {
 
 test("a socket on a wrong or invalid path is refused", async () => {
   for (const path of ["/nothing", "//", "/livez"]) {
-    expect(await answerTo(head("GET", path, WEBSOCKET))).toMatch(/^HTTP\/1\.1 404 /);
+    expect(await answerTo(head("GET", path, WEBSOCKET))).toMatch(/^HTTP\/1\.1 404 .*"code":"bad-request"/s);
   }
   expect(await (await fetch(`http://127.0.0.1:${server.port}/livez`)).text()).toBe("alive");
 });
 
-test("a request that offers another protocol is answered normally", async () => {
-  const answer = await answerTo(head("GET", "/livez", "Upgrade: h2c\r\n"));
-  expect(answer).toMatch(/^HTTP\/1\.1 200 /);
-  expect(answer).toMatch(/alive$/);
-  expect(await answerTo(head("POST", "/livez", "Upgrade: h2c\r\nContent-Length: 1\r\n"))).toMatch(/^HTTP\/1\.1 400 /);
+describe("a request that offers another protocol", () => {
+  const OFFER = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "AAMAAABk" };
+
+  test.each([
+    ["no body", "GET", []],
+    ["a small body", "POST", ["{}"]],
+    ["a large body", "POST", ["x".repeat(3 << 20)]],
+    ["a chunked body", "POST", ["first", "x".repeat(1 << 20), "last"]],
+  ])("is served with %s, and leaves its connection open", async (_, method, parts) => {
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    onTestFinished(() => agent.destroy());
+    const length = parts.length === 1 ? { "content-length": parts.join("").length } : {};
+    const headers = { ...OFFER, ...length };
+    for (const isReused of [false, true, true]) {
+      const sent = httpRequest({ host: "127.0.0.1", port: server.port, path: "/livez", method, headers, agent });
+      for (const part of parts) sent.write(part);
+      const [response] = (await once(sent.end(), "response")) as [IncomingMessage];
+      const isEchoed = (await text(response)) === (method === "GET" ? "alive" : parts.join(""));
+      expect([response.statusCode, isEchoed, sent.reusedSocket]).toEqual([200, true, isReused]);
+    }
+  });
+
+  test("is an ordinary request at a WebSocket's path too, and a WebSocket can follow it", async () => {
+    const socket = await dial(head("GET", "/v1/echo", "Upgrade: h2c\r\n"));
+    expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1\.1 404 .*keep-alive/s);
+    socket.write(
+      `${head("GET", "/v1/echo", WEBSOCKET.replace("websocket", "WebSocket"))}Host: x\r\nConnection: upgrade\r\n\r\n`,
+    );
+    expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1\.1 101 /);
+    socket.destroy();
+  });
+});
+
+test("a request for a tunnel only ends its connection", async () => {
+  expect(await answerTo(head("CONNECT", "localhost:80", ""))).toBe("");
 });
 
 test("a client that disconnects before its answer affects no other", async () => {
@@ -117,12 +148,20 @@ test.each([
 });
 
 test.each([
-  ["an answer without an end", plain("/never")],
-  ["a request that Node refuses by itself", head("GET", "/livez", "Host: x\r\nExpect: much\r\n\r\n")],
-])("an upgrade behind %s ends only its connection", async (_, first) => {
+  ["another protocol", head("GET", "/livez", "Upgrade: h2c\r\n"), 200],
+  ["a WebSocket", head("GET", "/v1/echo", WEBSOCKET), 101],
+])("a request for %s is answered behind one that Node refuses by itself", async (_, upgrade, status) => {
+  const socket = await dial(head("GET", "/livez", "Host: x\r\nExpect: much\r\n\r\n") + upgrade);
+  let answers = "";
+  socket.on("data", (bytes) => (answers += String(bytes)));
+  await expect.poll(() => answers).toMatch(new RegExp(`^HTTP/1.1 417 .*HTTP/1.1 ${status} `, "s"));
+  socket.destroy();
+});
+
+test("an upgrade behind an answer without an end ends only its connection", async () => {
   await server.close();
   const sockets = new Map([["/v1/echo", () => undefined]]);
   server = await serveApi(app, { host: "127.0.0.1", port: 0 }, { sockets, limits: { upgradeWaitMs: 10 } });
-  await answerTo(first + head("GET", "/livez", "Upgrade: h2c\r\n"));
+  expect(await answerTo(plain("/never") + head("GET", "/v1/echo", WEBSOCKET))).toBe("");
   expect(await (await fetch(`http://127.0.0.1:${server.port}/livez`)).text()).toBe("alive");
 });

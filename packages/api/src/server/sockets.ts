@@ -3,7 +3,7 @@
  * path has one handler, and its own limits on the number of sockets and on the size of incoming messages. The caller's
  * permission is checked before the connection is upgraded.
  */
-import { type IncomingMessage, type Server, ServerResponse } from "node:http";
+import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { WebSocketServer } from "ws";
@@ -60,8 +60,7 @@ export function serveSockets(
     const [path = "/"] = (request.url ?? "/").split("?");
     const handler = handlers.get(path);
     const endpoint = endpoints.get(path);
-    const isSocketPath = handler !== undefined && endpoint !== undefined;
-    if (!isSocketPath || !isWebSocketUpgrade(request)) return answerWithoutUpgrade(server, request, stream);
+    if (handler === undefined || endpoint === undefined) return refuse(noSocketAt(path), stream, { status: 404 });
     try {
       const lease = await admit(request, path, handler.need ?? { right: "read" });
       const share = lease?.share ?? UNGUARDED_SHARE;
@@ -106,26 +105,8 @@ function tooMany(socketsMax: number): AppError {
   });
 }
 
-function isWebSocketUpgrade({ headers }: IncomingMessage): boolean {
-  return headers.upgrade?.toLowerCase() === "websocket";
-}
-
-/**
- * Serves a request normally and ignores the upgrade that it offers, as a server may (RFC 9110, 7.8). Some clients offer
- * `h2c` with every request. Two kinds of request are rejected instead: one with a body, because Node reads no body
- * after such an offer, and a WebSocket upgrade, which gets here only if its path has no handler.
- */
-function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: Socket): void {
-  const hasBody =
-    request.headers["transfer-encoding"] !== undefined || Number(request.headers["content-length"] ?? 0) > 0;
-  if (hasBody || isWebSocketUpgrade(request)) {
-    const status = hasBody ? "400 Bad Request" : "404 Not Found";
-    stream.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => stream.destroy());
-    return;
-  }
-  const response = new ServerResponse(request);
-  response.shouldKeepAlive = false;
-  response.assignSocket(stream);
-  response.once("finish", () => stream.end(() => stream.destroy()));
-  server.emit("request", request, response);
+function noSocketAt(path: string): AppError {
+  return new AppError("bad-request", `no such WebSocket: ${path}`, {
+    hint: "GET /v1/openapi.json describes every route.",
+  });
 }

@@ -122,6 +122,7 @@ describe("infra names only things that exist", () => {
   test("the image's Node, which the release check stands in for", () => {
     const [, release] = /^ARG BASE=.*node:([\d.]+)-bookworm/m.exec(dockerfile) ?? [];
     expect(read("ops/dev/release/nodes.mjs")).toContain(`version: "${release}"`);
+    expect(read("ops/guide/operate/install.md")).toContain(`--node node-v${release}-linux-x64`);
   });
 
   test("files and npm scripts", () => {

@@ -25,12 +25,12 @@ const PLACES = {
   postrm: "DEBIAN/postrm",
 };
 
-/** Returns the directory with the package's files. `packed` is the npm package, and `node` the directory of a release of Node. */
+/** Returns the directory with the package's files. */
 export function layOutDebian(packed, node) {
   const tree = join(out, "debian");
   const [programs, units] = [join(tree, "usr/lib/patina/package"), join(tree, "lib/systemd/system")];
   rmSync(tree, { recursive: true, force: true });
-  layOutPrograms(packed, node, process.arch, programs);
+  layOutPrograms(packed, node, programs);
   run("strip", ["--strip-unneeded", join(programs, SQLITE)]);
   cpSync(join(programs, "ops/bundle"), join(tree, DOCS), { recursive: true });
   for (const [name, place] of Object.entries(PLACES)) cpSync(join(root, "infra/debian", name), join(tree, place));

@@ -1,12 +1,16 @@
 /**
  * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root,
  * debootstrap, dpkg-dev, lintian, Podman and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
+ *
+ * `--node FILE` names Node's own archive for one processor, which then replaces the pinned copy in the packages.
  */
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, join, resolve } from "node:path";
+import { parseArgs } from "node:util";
 import { layOutDebian, packDebian } from "./debian.mjs";
-import { fetchNode, NODES, PACKAGED_NODE, prepareNode } from "./nodes.mjs";
+import { openNodeArchive } from "./node-archive.mjs";
+import { NODES, PACKAGED_NODE, pinnedNode, prepareNode } from "./nodes.mjs";
 import { CHECKSUMS, packArchive, packClient, packNpm, writeChecksums } from "./packages.mjs";
 import { out, RELEASE_TESTS, root, run, say } from "./run.mjs";
 import { tryArchive } from "./try-archive.mjs";
@@ -16,6 +20,10 @@ import { tryImage } from "./try-image.mjs";
 import { tryLikeMacos } from "./try-macos.mjs";
 import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
 import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
+
+const PROCESSORS = ["x64", "arm64"];
+/** The archives of `--node`, by processor. */
+const givenNodes = new Map();
 
 /** @typedef {[name: string, run: (dir: string) => unknown]} Step */
 const STEPS = new Map([
@@ -30,14 +38,11 @@ const STEPS = new Map([
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
   ["git-global", (dir) => tryGlobal(`git+file://${root}`, dir)],
   ["macos", (dir) => tryLikeMacos(dir)],
-  ["deb", async () => sayPacked(packDebian(await debianTree(), 1, out))],
+  ["deb", () => sayPacked(packDebian(debianTree(), 1, out), process.arch)],
   ["lintian", lintDebian],
   ["chroot", tryDebian],
-  [
-    "systemd",
-    async (dir) => trySystemd(debian("bookworm-systemd", BOOTABLE), packDebian(await debianTree(), 1, dir), dir),
-  ],
-  ["image", async (dir) => tryImage(debian("bookworm"), await prepareNode(PACKAGED_NODE.version), dir)],
+  ["systemd", (dir) => trySystemd(debian("bookworm-systemd", BOOTABLE), packDebian(debianTree(), 1, dir), dir)],
+  ["image", (dir) => tryImage(debian("bookworm"), nodeFor(process.arch).dir, dir)],
 ]);
 
 async function tour(release) {
@@ -47,25 +52,31 @@ async function tour(release) {
 }
 
 /** `npm test` runs on this computer's Node. The packages bring another one, with another SQLite. */
-async function runTests() {
-  const bin = join(await prepareNode(PACKAGED_NODE.version), "bin");
+function runTests() {
+  const bin = join(nodeFor(process.arch).dir, "bin");
   const env = { PATH: bin + delimiter + process.env["PATH"] };
   // Enrolment needs several loopback addresses, so it cannot be among the tests that also run as on macOS.
   const printed = run(join(bin, "node"), [...RELEASE_TESTS, "security/enrol.slow"], { env });
   say(`ok   the tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
 }
 
-function sayPacked(file) {
-  say(`ok   ${file}, with Node ${PACKAGED_NODE.version}`);
+function nodeFor(arch) {
+  return givenNodes.get(arch) ?? pinnedNode(arch);
+}
+
+function sayPacked(file, arch) {
+  const { version, origin } = nodeFor(arch);
+  const untested = version === PACKAGED_NODE.version ? "" : `. Patina's tests use ${PACKAGED_NODE.version}`;
+  say(`ok   ${file}, with Node ${version} from ${origin}${untested}`);
 }
 
 function archiveFor(arch, dir) {
-  return packArchive(packNpm(), fetchNode(PACKAGED_NODE.version, `linux-${arch}`), arch, dir);
+  return packArchive(packNpm(), nodeFor(arch), dir);
 }
 
 /** Builds what installers download without trying it, which needs no root. */
 function packDownloads(dir) {
-  for (const arch of ["x64", "arm64"]) sayPacked(archiveFor(arch, dir));
+  for (const arch of PROCESSORS) sayPacked(archiveFor(arch, dir), arch);
   say(`ok   ${packClient(join(dir, "client"))}`);
 }
 
@@ -74,9 +85,8 @@ async function tryNpmPackage(dir) {
   await tryInstalled("../patina.tgz", emptyProject(join(dir, "project")), withoutPrivileges(dir));
 }
 
-async function debianTree() {
-  const node = await prepareNode(PACKAGED_NODE.version);
-  return layOutDebian(packNpm(), node);
+function debianTree() {
+  return layOutDebian(packNpm(), nodeFor(process.arch));
 }
 
 /** Returns a directory with a bare Debian and these packages. The next run uses it again. */
@@ -89,14 +99,14 @@ function debian(name, packages = "passwd") {
   return bare;
 }
 
-async function lintDebian(dir) {
-  const printed = run("lintian", ["--allow-root", "--fail-on=error", packDebian(await debianTree(), 1, dir)]);
+function lintDebian(dir) {
+  const printed = run("lintian", ["--allow-root", "--fail-on=error", packDebian(debianTree(), 1, dir)]);
   say(`${printed}\nok   lintian finds no error without an override`.trimStart());
 }
 
-async function tryDebian(dir) {
+function tryDebian(dir) {
   run("cp", ["-a", `${debian("bookworm")}/.`, dir]);
-  const tree = await debianTree();
+  const tree = debianTree();
   renameSync(packDebian(tree, 1, dir), join(dir, "1.deb"));
   const bundle = join(tree, "usr/lib/patina/package/regional/bundle");
   renameSync(join(bundle, "reader.worker.js"), join(bundle, "renamed.worker.js"));
@@ -110,9 +120,40 @@ async function tryDebian(dir) {
   say("ok   the Debian package installs, upgrades under a running agent, and is removed");
 }
 
-const names = process.argv.length > 2 ? process.argv.slice(2) : [...STEPS.keys()];
-if (!names.every((name) => STEPS.has(name))) {
-  process.stderr.write(`usage: npm run release -- [${[...STEPS.keys()].join("] [")}]\n`);
+/** A run that was given Node's own build must not put the pinned copy into any of its packages. */
+function openArchives(files, steps) {
+  const dir = mkdtempSync(join(tmpdir(), "patina-nodes-"));
+  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+  for (const [at, file] of files.entries()) {
+    // npm runs its scripts in the root of the checkout.
+    const node = openNodeArchive(resolve(process.env["INIT_CWD"] ?? ".", file), join(dir, String(at)));
+    if (givenNodes.has(node.arch)) throw new Error(`--node names two archives for ${node.arch}. Pass only one.`);
+    givenNodes.set(node.arch, node);
+  }
+  const needed = steps.includes("downloads") || steps.includes("arm64") ? PROCESSORS : [process.arch];
+  const missing = needed.find((arch) => !givenNodes.has(arch));
+  if (missing === undefined) return;
+  const file = `node-v${PACKAGED_NODE.version}-linux-${missing}.tar.xz`;
+  throw new Error(`These steps also need Node.js for ${missing}. Pass --node again, with a file such as ${file}.`);
+}
+
+/** Returns the names of the steps to run. */
+function readArguments() {
+  const options = /** @type {const} */ ({ node: { type: "string", multiple: true } });
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  const unknown = positionals.find((name) => !STEPS.has(name));
+  if (unknown !== undefined) throw new Error(`There is no step ${unknown}.`);
+  const steps = positionals.length > 0 ? positionals : [...STEPS.keys()];
+  if (values.node !== undefined) openArchives(values.node, steps);
+  return steps;
+}
+
+let names;
+try {
+  names = readArguments();
+} catch (error) {
+  const usage = `usage: npm run release -- [--node FILE]… [${[...STEPS.keys()].join("] [")}]`;
+  process.stderr.write(`${error.message}\n${usage}\n`);
   process.exit(2);
 }
 // Each run packs anew, and a package whose trial has failed must not look released.

@@ -17,10 +17,10 @@ export function packNpm() {
   return npmPackage;
 }
 
-/** Returns the archive for the processor `arch`. `node` is the directory of a release of Node for it, and `dir` is for temporary files. */
-export function packArchive(packed, node, arch, dir) {
-  const name = `patina-${version}-linux-${arch}`;
-  layOutPrograms(packed, node, arch, join(dir, name));
+/** Returns the archive for the processor of `node`. `dir` is for temporary files. */
+export function packArchive(packed, node, dir) {
+  const name = `patina-${version}-linux-${node.arch}`;
+  layOutPrograms(packed, node, join(dir, name));
   cpSync(join(root, "infra/archive/patina"), join(dir, name, "bin/patina"));
   const archive = join(out, `${name}.tar.gz`);
   const modes = ["--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"];

@@ -12,23 +12,29 @@ const UNUSED = [
   ...["dist-types", "test", "benchmarks", ".*"].map((name) => `node_modules/*/${name}`),
 ];
 
-/** `packed` is the npm package, and `node` the directory of a release of Node for the processor `arch`. */
-export function layOutPrograms(packed, node, arch, dir) {
+/** `packed` is the npm package, and `node` comes from `pinnedNode` or `openNodeArchive`. */
+export function layOutPrograms(packed, node, dir) {
   mkdirSync(dir, { recursive: true });
   const unused = UNUSED.map((path) => `--exclude=package/${path}`);
   run("tar", ["-xzf", packed, "-C", dir, "--strip-components=1", ...unused]);
   for (const name of readdirSync(join(dir, SQLITE_BINARIES)))
-    if (name !== `linux-${arch}.node`) rmSync(join(dir, SQLITE_BINARIES, name));
-  cpSync(join(node, "bin/node"), join(dir, "node"));
-  cpSync(join(node, "LICENSE"), join(dir, "ops/bundle/LICENSE.node"));
-  const { version } = JSON.parse(readFileSync(join(node, "package.json"), "utf8"));
-  addNodeTo(join(dir, "ops/bundle/sbom.cdx.json"), version.replace(/^v/, ""));
+    if (name !== `linux-${node.arch}.node`) rmSync(join(dir, SQLITE_BINARIES, name));
+  cpSync(join(node.dir, "bin/node"), join(dir, "node"));
+  cpSync(join(node.dir, "LICENSE"), join(dir, "ops/bundle/LICENSE.node"));
+  addNodeTo(join(dir, "ops/bundle/sbom.cdx.json"), node);
 }
 
-function addNodeTo(list, release) {
+function addNodeTo(list, { version, origin }) {
   const document = JSON.parse(readFileSync(list, "utf8"));
-  const purl = `pkg:generic/node@${release}`;
-  document.components.push({ type: "platform", "bom-ref": purl, name: "node", version: release, purl });
+  const purl = `pkg:generic/node@${version}`;
+  document.components.push({
+    type: "platform",
+    "bom-ref": purl,
+    name: "node",
+    version,
+    description: `From ${origin}.`,
+    purl,
+  });
   document.dependencies[0].dependsOn.push(purl);
   writeFileSync(list, `${JSON.stringify(document, undefined, 2)}\n`);
 }

@@ -138,6 +138,7 @@ function parseOrder(args: readonly string[]): Order {
 }
 
 async function run({ suites, isQuick, beside, only, isJson }: Order): Promise<void> {
+  if (!isJson) process.stdout.write(`Node.js ${process.versions.node}\n\n`);
   for (const name of suites) {
     const suite = SUITES.get(name);
     if (suite === undefined) continue;

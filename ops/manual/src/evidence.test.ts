@@ -31,6 +31,19 @@ test("results are counted by commit, and each that has not passed is named with 
   expect(summary).toContain("| d | interrupted |");
 });
 
+test("only results that name their Node.js count for that version", () => {
+  const record = recordOf(
+    { name: "a" },
+    { name: "b", node: "24.24.0" },
+    { name: "c", node: "24.24.0" },
+    { name: "d", node: "24.24.0", outcome: "failed" },
+    { name: "e", node: "20.20.2" },
+  );
+  expect(summaryOf({ Proofs: [...record.keys()] }, record)).toContain(
+    "Of the entries that passed, 2 ran on Node.js 24.24.0 and 1 on Node.js 20.20.2.",
+  );
+});
+
 test("a new summary replaces the old one, and keeps the rest of the page", () => {
   const page = manualText("reference/evidence");
   const written = withSummary(withSummary(page, "FIRST"), "SECOND");

@@ -52,6 +52,7 @@ export function summaryOf(namesByKind: Readonly<Record<string, readonly string[]
     `As of ${newest.at.slice(0, 16).replace("T", " ")} UTC, ` +
       `**${results.length - unpassed.length} of ${all.length} entries had passed their latest run.**`,
     table(["Entries", ...OUTCOME_HEADS, "No result"], kinds),
+    ...nodesOf(results),
     ...listOf(unpassed),
     "A result applies only to the commit on which it ran, and one marked `-dirty` ran with uncommitted changes. " +
       "The commit with the newest result comes first:",
@@ -61,6 +62,14 @@ export function summaryOf(namesByKind: Readonly<Record<string, readonly string[]
 
 function countsOf(results: readonly Result[]): string[] {
   return OUTCOMES.map((outcome) => String(results.filter((result) => result.outcome === outcome).length));
+}
+
+function nodesOf(results: readonly Result[]): string[] {
+  const versions = results.flatMap(({ outcome, node }) => (outcome === "passed" && node !== undefined ? node : []));
+  const counts = [...new Set(versions)].map(
+    (version) => `${versions.filter((it) => it === version).length} on Node.js ${version}`,
+  );
+  return counts.length === 0 ? [] : [`Of the entries that passed, ${counts.join(" and ").replace(" on", " ran on")}.`];
 }
 
 function listOf(unpassed: readonly Result[]): string[] {

@@ -11,6 +11,8 @@ const RESULT = z.strictObject({
   outcome: z.enum(OUTCOMES),
   commit: z.string(),
   at: z.iso.datetime(),
+  /** The version of Node.js. Older results lack it. */
+  node: z.string().optional(),
   seconds: z.number().nonnegative(),
   detail: z.string().optional(),
   /** Kept until the proof passes with it, so that a luckier seed cannot hide a failure. */

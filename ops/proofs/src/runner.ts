@@ -106,7 +106,8 @@ export class Runner {
       // If the checkout has changed meanwhile, the run has tested a mixture of both states.
       const isUnchanged = currentCommit(root) === this.#commit && lastEditMs(root) === this.#lastEditMs;
       const commit = isUnchanged ? this.#commit : asDirty(this.#commit);
-      const result = { name, ...verdict, commit, at: new Date(systemNow().wallMs).toISOString(), seconds };
+      const at = new Date(systemNow().wallMs).toISOString();
+      const result = { name, ...verdict, commit, at, node: process.versions.node, seconds };
       saveResult(root, verdict.outcome === "passed" ? result : { ...result, seed }, this.#names);
     };
     say(seed === undefined ? name : `${name} (--seed ${seed})`);

@@ -11,7 +11,7 @@ export interface Release {
 
 /**
  * Version 0.4.0. The baseline stays fixed when a release is published. The goals allow for noise, so a moving baseline
- * would let every release lose that margin again.
+ * would let every release lose that margin again. It runs on Node.js 20, so the ratios include the change of runtime.
  */
 export const BASELINE = "00e4f0f2";
 

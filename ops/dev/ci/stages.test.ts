@@ -10,7 +10,6 @@ const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
 test("for every commit, CI runs the checks, the quick tier, and each lane of the slow tier once", () => {
   const [main, background] = [read(".ci/run"), read("ops/dev/ci/background.sh")];
-  // The full build comes first, since SQLite would be compiled again after a quick one.
   expect(main.match(/(?<=^stage ".*" )npm .+/gm)?.slice(0, 2)).toEqual(["npm run build", "npm test"]);
   const named = (call: string) => main.match(new RegExp(`(?<=^${call} )"[^"]+"`, "gm"))?.toSorted();
   expect(named("finish_background")).toEqual(named("start_background"));

@@ -21,13 +21,13 @@ export const testsNeedTheirPrograms: Rule = (source) => {
   });
 };
 
-/** These compare Patina with another program's recorded answers, which are not ours to publish. */
-const WITH_RECORDINGS = ["ops/e2e/src/testing/consul-replay.ts", "packages/features/src/corrosion/exchanges.test.ts"];
+/** These read Corrosion's recorded answers, and examples derived from Consul's source. Neither is ours to publish. */
+const WITH_OUTSIDE_DATA = ["ops/e2e/src/testing/consul-replay.ts", "packages/features/src/corrosion/exchanges.test.ts"];
 
 export const testsBringTheirData: Rule = (source) =>
   findInTree(source, (node) => {
     const isOutside = ts.isStringLiteral(node) && /\.\.\/shared\//.test(node.text);
-    return isOutside && !WITH_RECORDINGS.includes(source.path) ? "generate this input: a clone lacks it" : undefined;
+    return isOutside && !WITH_OUTSIDE_DATA.includes(source.path) ? "generate this input: a clone lacks it" : undefined;
   });
 
 /** The programs named in calls of `needs` and `needsRealNetwork`. */

@@ -151,6 +151,23 @@ test("the started machine among thousands is listed first, and the answer says w
   });
 });
 
+test("a region's list of machines waits for a write, and names its generation even for an absent app", async () => {
+  const sql = "INSERT INTO machines (id, app, state, address) VALUES ('w1', 'awaited', 'started', '10.0.0.1:80')";
+  const { actor_id: origin, version } = await fleet.client("iad-1").transact([sql]);
+  const instancesAt = async (agent: string): Promise<unknown> =>
+    fleet
+      .client(agent)
+      .request(`/v1/apps/awaited/instances?wait=${origin}:${version}&wait_ms=20000`, { accept: [404] });
+
+  expect(await instancesAt("iad-2")).toMatchObject({
+    generation: 1,
+    class: "serving",
+    waited: true,
+    machines: [{ id: "w1" }],
+  });
+  expect(await instancesAt("fra-1")).toMatchObject({ code: "app-absent", region: "fra", generation: 1, waited: false });
+});
+
 test("200 DNS queries reach each of 40 started machines", async () => {
   await add("busy", 40, () => "started");
   const resolver = new Resolver();

@@ -87,8 +87,8 @@ export function addInstancesRoute(server: Hono, { daemon, appReader, workers, wo
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
     if (appSummary === undefined) {
-      // A router takes this response as proof that the region lacks the app. `generation` rises with each restore from
-      // a backup, so the router can check that the response does not predate the last restore.
+      // A caller, such as a router of 0.6.0, takes this response as proof that the region lacks the app. `generation`
+      // rises with each restore, so the caller can check that the response does not predate the last one.
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
         region,
         generation,

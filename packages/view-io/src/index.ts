@@ -5,7 +5,7 @@
  */
 export { addEndpointsRoute } from "./endpoints-route.js";
 export { requestAny } from "./links/any-agent.js";
-export { connectToPeer, connectToRegions, connectToRouters } from "./links/connect.js";
+export { connectToRegions, connectToRouters } from "./links/connect.js";
 export { LINK_PATH, linkSocket } from "./links/link-socket.js";
 export { PLACEMENT_STATUS, parseResolveOptions } from "./resolve-options.js";
 export { snapshotWhenLoaded } from "./settled.js";

@@ -23,7 +23,6 @@ export type {
   KnownPlace,
   LinkReply,
   LinkRequest,
-  Question,
   PartPatch,
   RegionPart,
   WireReply,

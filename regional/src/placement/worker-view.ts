@@ -21,7 +21,7 @@ import {
   View,
   WorkerSource,
 } from "@patina/view";
-import { connectToPeer, connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
+import { connectToRegions, connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import type { AppReader } from "../machines/app-reader.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import { OwnWrites } from "../machines/own-writes.js";
@@ -211,5 +211,5 @@ function regionPeers(daemon: Daemon): RegionPeers {
     return lastKnown;
   };
   const isSettling = (): boolean => daemon.replica.is("settling");
-  return { apis, generation, isSettling, connect: (api, events) => connectToPeer(api, events, name) };
+  return { apis, generation, isSettling, connect: (api, events) => connectToRegions(api, events, name) };
 }

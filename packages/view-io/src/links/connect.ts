@@ -1,7 +1,7 @@
 /**
  * Opens the network connections for links, over which a router subscribes to apps in a region, or a worker subscribes
- * at a router. A connection is normally a WebSocket that carries lines of JSON. If the other agent accepts no more
- * sockets, the connection falls back to polling its HTTP routes.
+ * at a router. A connection is a WebSocket that carries lines of JSON. If the other agent refuses it, for example
+ * because it accepts no more sockets, the connection closes with that reason, and the link tries another agent.
  */
 import type { Socket } from "node:net";
 import { socketOptions } from "@patina/api";
@@ -10,21 +10,13 @@ import type { AnyPart, Channel, ChannelEvents, Connect, WireReply, LinkRequest, 
 import { WebSocket } from "ws";
 import { Frames } from "./frames.js";
 import { LINK_PATH } from "./link-socket.js";
-import { type PolledAgent, PollingChannel } from "./polling-channel.js";
-import { polledRegion, polledRouter } from "./polled-agents.js";
 
-/** The status with which an agent rejects a WebSocket because it has reached its limit of sockets. */
-const FULL_STATUS = 429;
 /** A larger message closes the link. */
 const MESSAGE_BYTES_MAX = 256 << 20;
 
 export const connectToRegions = (api: string, events: ChannelEvents<RegionPart>, region: string): Channel =>
-  new SocketChannel(api, region, events, polledRegion);
-export const connectToRouters: Connect<AnyPart> = (api, events) =>
-  new SocketChannel(api, "global", events, polledRouter);
-/** Never falls back to polling, because the polled status does not say whether the peer's replica is stale. */
-export const connectToPeer = (api: string, events: ChannelEvents<RegionPart>, region: string): Channel =>
   new SocketChannel(api, region, events);
+export const connectToRouters: Connect<AnyPart> = (api, events) => new SocketChannel(api, "global", events);
 
 class SocketChannel<Part> implements Channel {
   readonly #events: ChannelEvents<Part>;
@@ -33,37 +25,32 @@ class SocketChannel<Part> implements Channel {
    * respond.
    */
   #queuedRequests: LinkRequest[] = [];
-  /** `#send` and `#close` are replaced as the channel moves from the handshake to its WebSocket, or to polling. */
-  #send: (request: LinkRequest) => void = (request) => void this.#queuedRequests.push(request);
-  #close: (() => void) | undefined;
+  #socket: WebSocket | undefined;
+  /** Undefined until the handshake has finished. */
+  #frames: Frames | undefined;
   #isClosed = false;
 
-  constructor(
-    api: string,
-    cluster: string,
-    events: ChannelEvents<Part>,
-    polled?: (api: string, cluster: string) => PolledAgent<Part>,
-  ) {
+  constructor(api: string, cluster: string, events: ChannelEvents<Part>) {
     this.#events = events;
-    const startPolling = polled && (() => new PollingChannel(polled(api, cluster), events));
-    this.#open(api, cluster, startPolling).catch((thrown: unknown) => this.#fail(messageOf(thrown)));
+    this.#open(api, cluster).catch((thrown: unknown) => this.#fail(messageOf(thrown)));
   }
 
   send(request: LinkRequest): void {
-    this.#send(request);
+    if (this.#frames === undefined) this.#queuedRequests.push(request);
+    else this.#frames.add(JSON.stringify(request));
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#close?.();
+    if (this.#socket !== undefined) discard(this.#socket);
   }
 
-  async #open(api: string, cluster: string, startPolling: (() => Channel) | undefined): Promise<void> {
+  async #open(api: string, cluster: string): Promise<void> {
     const options = await socketOptions(api, cluster);
     if (this.#isClosed) return;
     const url = api.replace(/^http/, "ws").replace(/\/$/, "") + LINK_PATH;
     const socket = new WebSocket(url, { ...options, perMessageDeflate: false, maxPayload: MESSAGE_BYTES_MAX });
-    this.#close = () => discard(socket);
+    this.#socket = socket;
     socket.on("error", (error) => this.#fail(`it does not answer: ${messageOf(error)}`));
     socket.on("close", () => this.#fail("it closed the connection"));
     socket.on("message", (data: Buffer) => this.#onMessage(data.toString()));
@@ -72,24 +59,13 @@ class SocketChannel<Part> implements Channel {
     socket.on("open", () => {
       // On a slow link, one message may take many seconds, so every byte counts as a sign of life.
       connection?.on("data", () => (this.#isClosed ? undefined : this.#events.onBytes()));
-      const frames = new Frames((text) => socket.send(text));
-      this.#startSending((request) => frames.add(JSON.stringify(request)));
+      this.#frames = new Frames((text) => socket.send(text));
+      for (const request of this.#queuedRequests.splice(0)) this.send(request);
     });
     socket.on("unexpected-response", (_request, response) => {
       const { statusCode = 0 } = response;
-      if (statusCode !== FULL_STATUS || startPolling === undefined)
-        return void detailOf(response).then((why) => this.#fail(`it answered ${statusCode}${why}`));
-      discard(socket);
-      const polling = startPolling();
-      this.#close = () => polling.close();
-      this.#startSending((request) => polling.send(request));
+      void detailOf(response).then((why) => this.#fail(`it answered ${statusCode}${why}`));
     });
-  }
-
-  /** Switches from queueing requests to sending them, and flushes the queue. */
-  #startSending(send: (request: LinkRequest) => void): void {
-    this.#send = send;
-    for (const request of this.#queuedRequests.splice(0)) send(request);
   }
 
   #onMessage(text: string): void {

@@ -22,7 +22,7 @@ import { WebSocket } from "ws";
 import { snapshotWhenLoaded } from "../settled.js";
 import { systemClock as clock } from "../system-clock.js";
 import { serveRegion } from "../testing/served-region.js";
-import { connectToPeer, connectToRegions, connectToRouters } from "./connect.js";
+import { connectToRegions, connectToRouters } from "./connect.js";
 import { LINK_PATH, linkSocket } from "./link-socket.js";
 
 const SOON = { timeout: 20_000 };
@@ -109,7 +109,7 @@ function startWorker(routers: readonly string[], peers?: readonly string[], link
     peers: {
       apis: () => peers ?? [],
       generation: 1,
-      connect: (api, events) => connectToPeer(api, refusals.observe(api, events), "fra"),
+      connect: (api, events) => connectToRegions(api, refusals.observe(api, events), "fra"),
     },
     own: {
       name: "fra",
@@ -148,7 +148,7 @@ function startRouterOf(apis: readonly string[]) {
 }
 
 // One request goes to at most three routers, so the last of five is reached only by a later request.
-test.fails.each([1, 4])("a worker moves on from full routers (%i), and gets changes from the next", async (count) => {
+test.each([1, 4])("a worker moves on from full routers (%i), and gets changes from the next", async (count) => {
   const { feed, place } = await routerFeed();
   const full = await Promise.all(Array.from({ length: count }, async () => fullAgent(feed)));
   const next = await agentWithRoom(feed);
@@ -162,7 +162,7 @@ test.fails.each([1, 4])("a worker moves on from full routers (%i), and gets chan
   await expect.poll(() => refusals.agents, SOON).toEqual(new Set(full.map(({ api }) => api)));
 });
 
-test.fails("a worker reports that every router is full, calls no app absent, and connects once there is room", async () => {
+test("a worker reports that every router is full, calls no app absent, and connects once there is room", async () => {
   const { feed } = await routerFeed();
   const [first, second] = [await fullAgent(feed), await fullAgent(feed)];
   const { source, view } = startWorker([first.api, second.api]);
@@ -176,7 +176,7 @@ test.fails("a worker reports that every router is full, calls no app absent, and
   await expect.poll(() => [idsIn(view), source.link.failure], SOON).toEqual([["m1"], undefined]);
 });
 
-test.fails("a worker's pause before it tries a full router again doubles up to a limit", async () => {
+test("a worker's pause before it tries a full router again doubles up to a limit", async () => {
   const { api } = await fullAgent((await routerFeed()).feed);
   const config = { ...routerLinkConfig, pingEveryMs: 5, redialMinMs: 10, redialMaxMs: 80 };
   const { view, refusals } = startWorker([api], undefined, config);
@@ -188,7 +188,7 @@ test.fails("a worker's pause before it tries a full router again doubles up to a
   expect(pausesMs.filter((ms, n) => ms < Math.min(80, 20 * 2 ** n))).toEqual([]);
 });
 
-test.fails("a router moves on from a full agent of a region", async () => {
+test("a router moves on from a full agent of a region", async () => {
   const feed = regionFeed();
   const [full, next] = [await fullAgent(feed), await agentWithRoom(feed)];
   const { view, refusals } = startRouterOf([full.api, next.api]);
@@ -198,7 +198,7 @@ test.fails("a router moves on from a full agent of a region", async () => {
   await expect.poll(() => refusals.agents, SOON).toEqual(new Set([full.api]));
 });
 
-test.fails("a router reports a region as missing while all of its agents are full", async () => {
+test("a router reports a region as missing while all of its agents are full", async () => {
   const full = await fullAgent(regionFeed());
   const { view } = startRouterOf([full.api]);
   const placement = () => view.subscribeAndRead("web").placement;

@@ -4,7 +4,7 @@ import { FRESH } from "@patina/daemon/testing";
 import type { AgentEvent } from "@patina/replication";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
-import { Feed } from "@patina/view";
+import { Feed, type RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { AppReader } from "./app-reader.js";
@@ -97,6 +97,20 @@ test("data is sent with its age until the agent has caught up, and cut at the li
   hasSynced = true;
   put("m2", "stopped");
   expect(await next(lines)).toMatchObject({ class: "serving", age_ms: 0, machines: [{ id: "m1" }], left_out: 1 });
+});
+
+// From three machines on, the feed sends patches to a subscriber that accepts them.
+test("a watch of three machines continues after each change, with the whole list", async () => {
+  hasSynced = true;
+  for (const id of ["m1", "m2", "m3"]) put(id, "started");
+  const lines = streams.watch("web", 10, over.signal);
+  const nextStates = async (): Promise<string[] | undefined> =>
+    ((await next(lines)) as RegionPart | null)?.machines.map(({ id, state }) => `${String(id)} ${String(state)}`);
+  expect(await nextStates()).toEqual(["m1 started", "m2 started", "m3 started"]);
+  put("m3", "stopped");
+  expect(await nextStates()).toEqual(["m1 started", "m2 started", "m3 stopped"]);
+  put("m3", "started");
+  expect(await nextStates()).toEqual(["m1 started", "m2 started", "m3 started"]);
 });
 
 test("the catalog has the generation, every app without its destroyed machines, the mark, and then changes", async () => {

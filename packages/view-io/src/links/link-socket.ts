@@ -19,7 +19,7 @@ const NEED = { right: "read", isForGuests: true } as const;
 const BUFFERED_BYTES_MAX = 4 << 20;
 /**
  * A subscriber with this many unread bytes is sending requests without reading, and is disconnected. The limit leaves
- * room for the largest app, which a subscriber of 0.2.0 gets in one line.
+ * room for the largest app, which a subscriber that `wantsWholeStates` gets in one line.
  */
 const CLOSED_BYTES = 64 << 20;
 /** Twice the size of a full batch of lines plus a request with the longest app names. */

@@ -33,8 +33,8 @@ const LATE_MAX = 32;
  * `machines` and `appChars` apply to each app. Once all apps together have reached `chars`, no more are embedded.
  */
 const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
-/** The limits for a subscriber of 0.2.0. They are higher, because that release gets a failure instead of `owed`. */
-const LEGACY_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
+/** Higher, because a subscriber that `wantsWholeStates` gets a failure instead of `owed`. */
+const WHOLE_STATES_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
 
 export class FeedReader {
   readonly #context: ReaderContext;
@@ -87,16 +87,16 @@ export class FeedReader {
     // connection gets no answer, which makes the subscriber switch to another agent.
     if (this.#isClosed || this.#context.output.isFull()) return;
     const { source, clock } = this.#context.options;
-    const { wholeRows, isLegacy } = this.#formats;
+    const { wholeRows, wantsWholeStates } = this.#formats;
 
     const { replies, owed } = gatherReplies(apps, wholeRows, source, this.#outbox);
     const { lag_ms: lagMs, late, excluded, ...status } = source.status(wholeRows);
     const regions = source.regions?.();
 
-    // A legacy subscriber (0.2.0) reads only `lag_ms`, so that number must also cover the delays that newer subscribers
-    // read from `stale_ms`, `slow` and `late`.
-    const incomingLag = { lag_ms: isLegacy ? lagMs + replicaOrRegionDelayMs(status) : lagMs, late };
-    const lateAppsMax = isLegacy ? 0 : LATE_MAX;
+    // Only the handshake shows that a subscriber reads `stale_ms`, `slow` and `late`. Without it, `lag_ms` must cover
+    // those delays too.
+    const incomingLag = { lag_ms: wantsWholeStates ? lagMs + replicaOrRegionDelayMs(status) : lagMs, late };
+    const lateAppsMax = wantsWholeStates ? 0 : LATE_MAX;
     const totalLag = addQueueLag(incomingLag, this.#context.topics, this.#outbox, lateAppsMax, clock.monotonicMs());
 
     const responseJson = JSON.stringify({
@@ -141,7 +141,7 @@ export class FeedReader {
 
   /**
    * Stores the subscriber's columns, and turns on flow control. Flow control cannot be on from the start, because a
-   * subscriber of 0.2.0 never acknowledges data. Only later releases send this handshake.
+   * subscriber that skips this handshake need not acknowledge data.
    */
   #handshake(columns: readonly string[]): void {
     const { pacedOutput } = this.#outbox;
@@ -196,8 +196,7 @@ class SubscriberFormats {
   #cachedRecords: AppFormat | undefined;
   #cachedRows: AppFormat | undefined;
 
-  /** A subscriber of 0.2.0 sends no `columns` request. It accepts only whole states, each in one line. */
-  get isLegacy(): boolean {
+  get wantsWholeStates(): boolean {
     return this.#columns === undefined;
   }
 
@@ -222,9 +221,9 @@ class SubscriberFormats {
   #build(columns?: Columns): AppFormat {
     const without = this.#withoutRegion;
     const only = this.#onlyRegion;
-    const { isLegacy } = this;
-    const key = JSON.stringify([without, only, isLegacy, columns && [...columns]]);
-    return { key, without, only, columns, isLegacy };
+    const { wantsWholeStates } = this;
+    const key = JSON.stringify([without, only, wantsWholeStates, columns && [...columns]]);
+    return { key, without, only, columns, wantsWholeStates };
   }
 }
 
@@ -234,7 +233,7 @@ class SubscriberFormats {
  * - Sent ahead: the app is already subscribed, so any queued update goes out just before the response.
  * - Embedded: the app is not subscribed, so the response contains its state.
  * - Owed: the state is too large, not ready, or still being sent in pieces. The response only names the app, and the
- *   subscriber has to get the state through a subscription. A subscriber of release 0.2.0 gets a failure instead.
+ *   subscriber has to get the state through a subscription. If it `wantsWholeStates`, it gets a failure instead.
  */
 function gatherReplies(
   apps: readonly string[],
@@ -242,7 +241,7 @@ function gatherReplies(
   source: FeedSource,
   outbox: Outbox,
 ): { readonly replies: string[]; readonly owed: string[] } {
-  const limits = format.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
+  const limits = format.wantsWholeStates ? WHOLE_STATES_INLINE_MAX : INLINE_MAX;
   const replies: string[] = [];
   const owed: string[] = [];
   let serialisedChars = 0; // Includes apps that then turn out to be too long to embed.
@@ -256,7 +255,8 @@ function gatherReplies(
 
     const fits = json !== undefined && json.length <= limits.appChars;
     if (fits) replies.push(json);
-    else if (format.isLegacy) replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
+    else if (format.wantsWholeStates)
+      replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
     else owed.push(app);
   }
   return { replies, owed };

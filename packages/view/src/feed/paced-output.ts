@@ -21,7 +21,7 @@ const QUEUE_MS = 150;
 const IDLE_MS = 500;
 
 export class PacedOutput {
-  /** Undefined for a subscriber that runs release 0.2.0, which sends no acknowledgements. */
+  /** Undefined for a subscriber that has sent no `columns` request, and so need not send acknowledgements. */
   window: SendWindow | undefined;
   readonly #output: FeedOutput;
   #charsSincePiece = 0;

@@ -15,8 +15,13 @@ export interface AppFormat {
   readonly only: string | undefined;
   /** The columns to send, or undefined for whole rows. */
   readonly columns: Columns | undefined;
-  /** The subscriber runs 0.2.0, and accepts only whole states, each in one line. */
-  readonly isLegacy: boolean;
+  /**
+   * The subscriber has sent no `columns` request, so it gets each state whole and in one line, never as a patch or in
+   * pieces. A worker's `/v1/apps/:app/watch` and `/v1/catalog` (`AppStreams`) depend on this, because they convert each
+   * line on its own. The worker's own catalog (`connectLocally`) uses it too, and so does any client of `/v1/link` that
+   * skips the request.
+   */
+  readonly wantsWholeStates: boolean;
 }
 
 /** The data of an agent. */

@@ -8,7 +8,7 @@
  */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
-import { hasAge, legacyPart, machineCount, shortPart } from "../wire/parts.js";
+import { hasAge, machineCount, shortPart, withShortenedAsLeftOut } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
 import type { AppFormat, FeedOptions } from "./source.js";
 
@@ -180,7 +180,7 @@ export class Topic {
   }
 
   #isWorthPatching(part: AnyPart): boolean {
-    if (this.format.isLegacy) return false; // Subscribers of 0.2.0 accept no patches.
+    if (this.format.wantsWholeStates) return false;
     const machinesMin = this.followers > 0 ? BASE_MACHINES_MIN.subscribedByName : BASE_MACHINES_MIN.subscribedToAll;
     return machineCount(part) >= machinesMin;
   }
@@ -238,10 +238,10 @@ export class Topic {
     return this.#serialise({ patch: patch ?? {} });
   }
 
-  /** Returns one line of JSON, or an array of pieces if the line is long. Subscribers of 0.2.0 always get one line. */
+  /** Returns one line of JSON, or an array of pieces if the line is long and the format allows pieces. */
   #serialise(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
     const line = JSON.stringify({ app: this.app, ...fields });
-    if (line.length <= PIECE_CHARS || this.format.isLegacy) return line;
+    if (line.length <= PIECE_CHARS || this.format.wantsWholeStates) return line;
     const pieces: string[] = [];
     for (let at = 0; at < line.length; at += PIECE_CHARS)
       pieces.push(JSON.stringify({ piece: this.app, text: line.slice(at, at + PIECE_CHARS) }));
@@ -249,8 +249,8 @@ export class Topic {
   }
 }
 
-/** Adapts a state for a subscriber of 0.2.0 (`isLegacy`), or reduces its rows to the subscriber's columns. */
-export function inFormat(part: AnyPart, { columns, isLegacy }: AppFormat): AnyPart {
-  if (isLegacy) return legacyPart(part);
+/** Adapts a state for a subscriber that `wantsWholeStates`, or reduces its rows to the subscriber's columns. */
+export function inFormat(part: AnyPart, { columns, wantsWholeStates }: AppFormat): AnyPart {
+  if (wantsWholeStates) return withShortenedAsLeftOut(part);
   return columns === undefined ? part : shortPart(part, columns);
 }

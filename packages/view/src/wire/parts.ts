@@ -71,11 +71,11 @@ export function shortPart(part: AnyPart, columns: Columns): AnyPart {
 }
 
 /**
- * Adapts a part for subscribers of version 0.2.0, which do not know the flag `shortened`. Unlike `short`, which means
- * fewer columns, that flag says that the app was too large to send, and has lost its long values. The only way to tell
- * these subscribers that the app is incomplete is to claim that one machine was left out.
+ * Adapts a part for readers that never see the flag `shortened`, such as the clients of `/v1/catalog`. Unlike `short`,
+ * which means fewer columns, that flag says that the app was too large to send, and has lost its long values. The only
+ * way to tell these readers that the app is incomplete is to claim that one machine was left out.
  */
-export function legacyPart(part: AnyPart): AnyPart {
+export function withShortenedAsLeftOut(part: AnyPart): AnyPart {
   if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;
   return { ...part, regions: part.regions.map((it) => (it.shortened === true ? { leftOut: 1, ...it } : it)) };
 }

@@ -4,7 +4,7 @@
  */
 export { AppReader } from "./machines/app-reader.js";
 export type { HostAgent, RouterReports } from "./machines/host-agent.js";
-export { RegionAppStates } from "./machines/region-parts.js";
+export { RegionAppStates } from "./machines/region-app-states.js";
 export { staleMsOf } from "./machines/staleness.js";
 export { StandaloneDecision } from "./routers/standalone-decision.js";
 export { SCHEMA_FILES } from "./tier.js";

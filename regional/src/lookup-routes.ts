@@ -27,7 +27,7 @@ export interface LookupParts {
   readonly workers: WorkerTracking;
   readonly appReader: AppReader;
   /** The caches and feeds with which this agent resolves apps. */
-  readonly worker: WorkerView;
+  readonly workerView: WorkerView;
   readonly endpointRules: EndpointRules;
   readonly routers: Routers;
 }
@@ -38,17 +38,17 @@ export interface LookupParts {
  */
 export function addPlacementRoute(
   server: Hono,
-  { daemon, worker: resolver, endpointRules, routers }: LookupParts,
+  { daemon, workerView, endpointRules, routers }: LookupParts,
 ): DirectRoute {
   const { cluster } = daemon.database;
-  const { view, waiting: writeWaiter, parts: localApps, source: otherRegions } = resolver;
+  const { view, writeWaiter, appStates, source } = workerView;
   const onFailure = (): void => routers.noteFailure();
   const finder = new PlacementFinder({
     region: cluster.name,
-    parts: localApps,
+    appStates,
     staleMs: () => staleMsOf(daemon),
     view,
-    source: otherRegions,
+    source,
     isWholeFleet: () => routers.isWholeFleet, // True in a fleet that has only this region, and no routers.
     rules: endpointRules,
     onFailure,
@@ -66,7 +66,7 @@ export function addPlacementRoute(
   return directPlacement(finder, {
     // Clear an app's cached responses when the app changes, and all responses when `isWholeFleet` changes.
     onChanged: (clearCached) => {
-      localApps.onChanged(clearCached);
+      appStates.onChanged(clearCached);
       const allApps = undefined;
       routers.onWholeFleetChanged(() => clearCached(allApps));
     },
@@ -74,8 +74,8 @@ export function addPlacementRoute(
 }
 
 /** Adds the route that returns one page of an app's machines in this region. */
-export function addInstancesRoute(server: Hono, { daemon, appReader, workers, worker: resolver }: LookupParts): void {
-  const { waiting: writeWaiter, parts: localApps } = resolver;
+export function addInstancesRoute(server: Hono, { daemon, appReader, workers, workerView }: LookupParts): void {
+  const { writeWaiter, appStates } = workerView;
   const { name: region, generation } = daemon.database.cluster;
   serve(server, API.listInstances, async (c) => {
     const name = c.req.param("app");
@@ -99,7 +99,7 @@ export function addInstancesRoute(server: Hono, { daemon, appReader, workers, wo
     const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
     const paging = leftOut === 0 ? {} : { left_out: leftOut, next };
     // Report the greater of two ages: the age of these machines' rows, and the age of this agent's whole replica.
-    const ageMs = Math.max(localApps.ageMsOf(found.machines), staleMsOf(daemon));
+    const ageMs = Math.max(appStates.ageMsOf(found.machines), staleMsOf(daemon));
     return { region, generation, ...appSummary, age_ms: ageMs, ...waitOutcome, ...paging, ...found };
   });
 }
@@ -114,10 +114,10 @@ export function limitOf(c: Context): number {
  * Waits for the write that `?wait=` names. Returns `{ waited: true }` once the write has arrived, `{ waited: false }`
  * if the write belongs to another region, and `{}` if the request names no write.
  */
-async function awaitRequestedWrite(c: Context, waiting: WriteWaiter): Promise<{ waited?: boolean }> {
+async function awaitRequestedWrite(c: Context, writeWaiter: WriteWaiter): Promise<{ waited?: boolean }> {
   const text = c.req.query("wait");
   if (text === undefined) return {};
   const withinMs = Number(c.req.query("wait_ms") ?? WAIT_DEFAULT_MS);
   if (!(withinMs >= 0)) throw new AppError("bad-request", `wait_ms=${c.req.query("wait_ms")} is not a number`);
-  return { waited: await waiting.waitForWrite(parseToken(text), withinMs) };
+  return { waited: await writeWaiter.waitForWrite(parseToken(text), withinMs) };
 }

@@ -106,27 +106,29 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
   // If the reader cannot compute an app's class (`serving` or `standby`), the publisher supplies the last known class.
   const appReader = new AppReader(daemon.database, (name) => publisher.fallbackClass(name));
   // Answers lookups from the local database, and from a cache of what the routers report about other regions.
-  const lookups = openWorkerView({
+  const workerView = openWorkerView({
     daemon,
     appReader,
-    workers: workerTracking.workers,
+    liveness: workerTracking.workers,
     availability: workerTracking.availability,
     routers,
     rules: endpointRules,
     keepMs: keepSeconds * 1000,
   });
-  daemon.guardRestrictedWrites(async (rows, apps) => assertNamesFree(daemon.database.apps, lookups.view, rows, apps));
+  daemon.guardRestrictedWrites(async (rows, apps) =>
+    assertNamesFree(daemon.database.apps, workerView.view, rows, apps),
+  );
   const routeParts = { daemon, workers: workerTracking, appReader, endpointRules };
-  const { routes, handlers } = regionalRoutes({ ...routeParts, publisher, worker: lookups, routers });
+  const { routes, handlers } = regionalRoutes({ ...routeParts, publisher, workerView, routers });
   const context = {
     daemon,
     routes,
     endpointRules,
-    view: lookups.view,
+    view: workerView.view,
     ownRegion: config.cluster.name,
-    ownLists: ownLists(daemon, lookups),
+    ownLists: ownLists(daemon, workerView),
     routers: () => routers.urlsInOrderFor(daemon.nodeId), // The node id gives each agent its own order.
-    followCatalog: catalogOnDemand(daemon, lookups.catalog),
+    followCatalog: catalogOnDemand(daemon, workerView.catalog),
     knownUnhealthyApps: serveUnhealthyApps(routes, routeParts),
     workerTraffic: (worker: string) => workerState(routeParts, worker),
     standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },

@@ -44,7 +44,7 @@ function addListAndExplainRoutes(app: Hono, parts: RegionalParts): void {
     c.req.query("count") === "true" ? appCount(daemon, appReader) : appList(daemon, appReader),
   );
   const isUnheard = (worker: string): boolean =>
-    isListedWithoutContact(workerState(parts, worker), parts.worker.source.borrowed);
+    isListedWithoutContact(workerState(parts, worker), parts.workerView.source.borrowed);
   serve(app, API.explainInRegion, (c) =>
     explainApp({ ...parts, availability: workers.availability, isUnheard }, c.req.param("app")),
   );
@@ -53,16 +53,16 @@ function addListAndExplainRoutes(app: Hono, parts: RegionalParts): void {
 /** Adds the routes for an app's placement (its regions) and its endpoints. Returns one fast path for both routes. */
 function addLookupRoutes(app: Hono, parts: RegionalParts): DirectRoute {
   const { daemon, endpointRules: rules } = parts;
-  const appCache = parts.worker.view;
+  const { view } = parts.workerView;
   const ownRegion = daemon.database.cluster.name;
   const fastPlacement = addPlacementRoute(app, parts);
-  const fastEndpoints = addEndpointsRoute(app, { view: appCache, rules, ownRegion, seed: daemon.nodeId });
+  const fastEndpoints = addEndpointsRoute(app, { view, rules, ownRegion, seed: daemon.nodeId });
   return (url, request) => fastEndpoints(url, request) ?? fastPlacement(url, request);
 }
 
-function webSocketsByPath({ worker: thisAgent }: RegionalParts) {
+function webSocketsByPath({ workerView }: RegionalParts) {
   return new Map([
-    ["/v1/watch", watchSocket(thisAgent.watches)], // Clients watch apps in all regions.
-    [LINK_PATH, linkSocket(thisAgent.feed)], // Routers receive this region's changes.
+    ["/v1/watch", watchSocket(workerView.watches)], // Clients watch apps in all regions.
+    [LINK_PATH, linkSocket(workerView.feed)], // Routers receive this region's changes.
   ]);
 }

@@ -9,10 +9,10 @@ import { limitOf, type LookupParts } from "./lookup-routes.js";
 import { AppStreams } from "./machines/app-streams.js";
 
 /** Creates the source of this region's changes, which both routes share. */
-export function newRegionStreams({ daemon, worker, endpointRules: rules }: LookupParts): AppStreams {
+export function newRegionStreams({ daemon, workerView, endpointRules: rules }: LookupParts): AppStreams {
   const { cluster } = daemon.database;
   // `feed` pushes changes to routers, and `watchFeed` to clients that watch an app.
-  const { feed, watchFeed } = worker;
+  const { feed, watchFeed } = workerView;
   return new AppStreams({ feed, watchFeed, cluster, rules, replica: daemon.replica });
 }
 
@@ -20,8 +20,8 @@ export function addCatalogRoute(app: Hono, regionStreams: AppStreams): void {
   serve(app, API.followCatalog, (c) => streamLines(c, (gone) => regionStreams.catalog(gone, quotaKeyOf(c))));
 }
 
-export function addWatchRoute(app: Hono, { worker }: LookupParts, regionStreams: AppStreams): void {
-  const watchesOfAllRegions = worker.watches;
+export function addWatchRoute(app: Hono, { workerView }: LookupParts, regionStreams: AppStreams): void {
+  const watchesOfAllRegions = workerView.watches;
   serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watchesOfAllRegions, c.req.param("app"));
     return watchInRegion(c, regionStreams, c.req.param("app"));

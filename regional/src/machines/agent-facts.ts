@@ -1,6 +1,6 @@
 /**
- * Gathers what gossip and the replicated records say about the region's agents. Nothing is decided here: `Workers`
- * judges from these facts which hosts are down.
+ * Gathers what gossip and the replicated records say about the region's agents. Nothing is decided here:
+ * `WorkerLiveness` judges from these facts which hosts are down.
  */
 import { hlcToMs, isUpFor } from "@patina/base";
 import { type AgentSeen, areAllRemoved, isInTransfer, removedNodes, replacedNodes } from "@patina/endpoints";

@@ -8,7 +8,7 @@ import { Feed, type RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { AppReader } from "./app-reader.js";
-import { RegionAppStates } from "./region-parts.js";
+import { RegionAppStates } from "./region-app-states.js";
 import { AppStreams } from "./app-streams.js";
 
 let region: RegionStore;
@@ -22,7 +22,7 @@ let daemon: {
   onEvent: (listener: (event: AgentEvent) => void) => void;
 };
 let onEvent: (event: AgentEvent) => void;
-let parts: RegionAppStates;
+let appStates: RegionAppStates;
 let streams: AppStreams;
 let over: AbortController;
 
@@ -39,19 +39,19 @@ beforeEach(() => {
     onEvent: (listener) => void (onEvent = listener),
   };
   const detail = new AppReader(database);
-  parts = new RegionAppStates({
+  appStates = new RegionAppStates({
     daemon,
     appReader: detail,
     availability: { reasonsToAvoid: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
     rules,
   });
   const source = {
-    replyOf: (app: string) => parts.replyOf(app),
+    replyOf: (app: string) => appStates.replyOf(app),
     status: () => ({ generation: 1, lag_ms: 0 }),
     apps: async () => detail.allNames(),
   };
   const feed = new Feed({ clock: systemClock, appsMax: 10, source });
-  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  appStates.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
   streams = new AppStreams({
     watchFeed: feed,
     feed,
@@ -63,7 +63,7 @@ beforeEach(() => {
 
 afterEach(() => {
   over.abort();
-  parts.close();
+  appStates.close();
   region.close();
 });
 

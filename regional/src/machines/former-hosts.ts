@@ -14,7 +14,7 @@ import {
   previousHolder,
 } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
-import type { Workers } from "./workers.js";
+import type { WorkerLiveness } from "./worker-liveness.js";
 
 /**
  * How long a worker's waiting machines are cached. A former host writes nothing more, so new waiting rows appear only
@@ -33,7 +33,7 @@ type Inputs = Pick<HostAgent, "database" | "onEvent" | "replica" | "now">;
 
 export class FormerHosts {
   readonly #daemon: Inputs;
-  readonly #workers: Workers;
+  readonly #liveness: WorkerLiveness;
   /** A machine without an `id` is identified by its address, which is in this column. */
   readonly #addressColumn: string;
   readonly #waitingByWorker = new Map<
@@ -43,9 +43,9 @@ export class FormerHosts {
   /** The apps of each worker's waiting machines. A change in one of them may be the new host taking over a row. */
   readonly #watchedAppsByWorker = new Map<string, ReadonlySet<string | undefined>>();
 
-  constructor(daemon: Inputs, workers: Workers, addressColumn: string) {
+  constructor(daemon: Inputs, liveness: WorkerLiveness, addressColumn: string) {
     this.#daemon = daemon;
-    this.#workers = workers;
+    this.#liveness = liveness;
     this.#addressColumn = addressColumn;
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
@@ -81,7 +81,7 @@ export class FormerHosts {
   leftBehindMachines(worker: string): readonly WaitingMachine[] {
     // Hosts never share a node id, so a name with only one node id cannot have a former host.
     const wasNameReused = this.#daemon.database.workers.nodesNamed(worker).length >= 2;
-    if (!wasNameReused || this.#workers.down.has(worker)) return [];
+    if (!wasNameReused || this.#liveness.down.has(worker)) return [];
     const nowMs = this.#daemon.now().monotonicMs;
     const cached = this.#waitingByWorker.get(worker);
     if (cached !== undefined && nowMs - cached.atMs < READ_AGAIN_MS) return cached.machines;
@@ -133,7 +133,7 @@ export class FormerHosts {
   /** Returns the worker's rows whose host gets no traffic. */
   #rowsWithoutTraffic(worker: string): WorkerRow[] {
     const workerRows = this.#daemon.database.workerRows.of(worker);
-    return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
+    return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#liveness.getsTraffic(node)));
   }
 
   /** Keeps the rows that are existing machines, and looks up their ids and apps. */

@@ -14,7 +14,7 @@ import {
   prefixesWithoutLiveLease,
 } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
-import type { Workers } from "./workers.js";
+import type { WorkerLiveness } from "./worker-liveness.js";
 
 /** A summary of one worker's leases. A lease covers the machine ids with its prefix, such as `iad-2/docker/`. */
 interface LeaseSummary {
@@ -29,7 +29,7 @@ const WORKERS_KEPT_MAX = 20_000;
 
 export class LeaseStates {
   readonly #database: HostAgent["database"];
-  readonly #workers: Workers;
+  readonly #liveness: WorkerLiveness;
   /** A cache by worker, for the workers that have appeared in a response. */
   readonly #leaseSummaries = new Map<string, LeaseSummary>();
   /**
@@ -40,9 +40,9 @@ export class LeaseStates {
   /** The workers that may just have rebooted. All their leases count as expired until their real state has arrived. */
   #withUnknownLeases: ReadonlySet<string> = new Set();
 
-  constructor(database: HostAgent["database"], workers: Workers) {
+  constructor(database: HostAgent["database"], liveness: WorkerLiveness) {
     this.#database = database;
-    this.#workers = workers;
+    this.#liveness = liveness;
   }
 
   /** Returns the expired leases and failing checks that concern `machines`. */
@@ -127,10 +127,10 @@ export class LeaseStates {
    * their reports serve only as a fallback.
    */
   #representsWorker(node: string, worker: string): boolean {
-    const { holdsName, writes } = HOST_STATES[this.#workers.stateOf(node)];
+    const { holdsName, writes } = HOST_STATES[this.#liveness.stateOf(node)];
     // A host that may not write, such as a host that is still waiting for the name, never counts.
     if (!writes) return false;
     // Any other host that does not hold the name counts only while no agent with that name is reachable.
-    return holdsName || this.#workers.reachableNodesOf(worker).length === 0;
+    return holdsName || this.#liveness.reachableNodesOf(worker).length === 0;
   }
 }

@@ -28,7 +28,7 @@ import {
 import { FormerHosts } from "./former-hosts.js";
 import type { HostAgent } from "./host-agent.js";
 import { LeaseStates } from "./lease-states.js";
-import type { Workers } from "./workers.js";
+import type { WorkerLiveness } from "./worker-liveness.js";
 
 export interface Unavailability {
   /** The workers that are down, under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
@@ -48,7 +48,7 @@ const EXCLUDED_MAX = 256;
 export class MachineAvailability {
   readonly formerHosts: FormerHosts;
   readonly #database: HostAgent["database"];
-  readonly #workers: Workers;
+  readonly #liveness: WorkerLiveness;
   readonly #leases: LeaseStates;
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
   #cachedExcluded: readonly string[] | undefined;
@@ -56,14 +56,14 @@ export class MachineAvailability {
 
   constructor(
     daemon: Pick<HostAgent, "database" | "onEvent" | "replica" | "now">,
-    workers: Workers,
+    liveness: WorkerLiveness,
     addressColumn: string,
   ) {
-    this.formerHosts = new FormerHosts(daemon, workers, addressColumn);
+    this.formerHosts = new FormerHosts(daemon, liveness, addressColumn);
     this.#database = daemon.database;
-    this.#workers = workers;
-    this.#leases = new LeaseStates(daemon.database, workers);
-    workers.onChanged((changed) => {
+    this.#liveness = liveness;
+    this.#leases = new LeaseStates(daemon.database, liveness);
+    liveness.onChanged((changed) => {
       this.#cachedExcluded = undefined;
       for (const worker of changed) this.formerHosts.invalidate(worker);
       this.#notify(changed);
@@ -89,7 +89,7 @@ export class MachineAvailability {
     columns: readonly string[],
   ): { workers: string[]; hosts: DownWorkers; reasons: OutOfService } {
     const { isRegionDrained } = this;
-    const { down } = this.#workers;
+    const { down } = this.#liveness;
     const workersByColumn = new Map(columns.map((column) => [column, workerNamesIn(machines, column)]));
     const workers = [...new Set([...workersByColumn.values()].flat())];
     const exclusions = new Map(definedEntries(workers, (worker) => this.exclusionOf(worker)));
@@ -123,7 +123,7 @@ export class MachineAvailability {
    */
   exclusionOf(worker: string): Exclusion | undefined {
     if (this.isAutoRemoved(worker)) return "removed";
-    return this.requestedExclusionOf(worker) ?? this.#workers.down.get(worker)?.exclusion;
+    return this.requestedExclusionOf(worker) ?? this.#liveness.down.get(worker)?.exclusion;
   }
 
   /**
@@ -131,13 +131,13 @@ export class MachineAvailability {
    * away.
    */
   isAutoRemoved(worker: string): boolean {
-    if (!this.#workers.down.has(worker)) return false;
-    return areAutoRemoved(this.#database.orders.of(worker), this.#workers.nodesOf(worker));
+    if (!this.#liveness.down.has(worker)) return false;
+    return areAutoRemoved(this.#database.orders.of(worker), this.#liveness.nodesOf(worker));
   }
 
   /** The exclusion that an operator or the host itself has requested: a drain, a shutdown or a removal. */
   requestedExclusionOf(worker: string): Exclusion | undefined {
-    return administrativeExclusion(this.#database.orders.of(worker), this.#workers.nodesOf(worker));
+    return administrativeExclusion(this.#database.orders.of(worker), this.#liveness.nodesOf(worker));
   }
 
   get isRegionDrained(): boolean {
@@ -155,7 +155,7 @@ export class MachineAvailability {
   }
 
   #listExcluded(): string[] {
-    const excluded = this.#workers.names().filter((it) => this.requestedExclusionOf(it) !== undefined);
+    const excluded = this.#liveness.names().filter((it) => this.requestedExclusionOf(it) !== undefined);
     const newestFirst = excluded.map((worker) => ({ worker, atMs: this.#latestOrderMs(worker) }));
     newestFirst.sort((a, b) => b.atMs - a.atMs);
     const names = newestFirst.slice(0, EXCLUDED_MAX).map(({ worker }) => worker);

@@ -6,7 +6,7 @@
 import type { DirectAnswer, DirectRoute } from "@patina/api";
 import { PLACEMENT_STATUS } from "@patina/view-io";
 import { LRUCache } from "lru-cache";
-import type { RegionAppStates } from "../machines/region-parts.js";
+import type { RegionAppStates } from "../machines/region-app-states.js";
 import type { PlacementFinder } from "./placement.js";
 
 /** The size of the cache. The least recently used responses are evicted first. */
@@ -19,12 +19,12 @@ const ENTRY_BYTES = 300;
  */
 const PLAIN_PLACEMENT_URL = /^\/v1\/apps\/(\w[\w.-]*)\/placement(?:\?near=[a-z][a-z0-9-]*)?$/;
 
-export function directPlacement(finder: PlacementFinder, parts: Pick<RegionAppStates, "onChanged">): DirectRoute {
+export function directPlacement(finder: PlacementFinder, appStates: Pick<RegionAppStates, "onChanged">): DirectRoute {
   const byApp = new LRUCache<string, DirectAnswer>({
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: ({ bytes }) => bytes + ENTRY_BYTES,
   });
-  parts.onChanged((app) => (app === undefined ? byApp.clear() : byApp.delete(app)));
+  appStates.onChanged((app) => (app === undefined ? byApp.clear() : byApp.delete(app)));
   return (url) => {
     const app = PLAIN_PLACEMENT_URL.exec(url)?.[1];
     if (app === undefined || !finder.mayReuseResponses) return undefined;

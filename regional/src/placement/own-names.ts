@@ -6,7 +6,7 @@ import type { Daemon } from "@patina/daemon";
 import { AppNames, relatedNames, type Spellings } from "@patina/placement";
 import { appNames } from "../machines/app-list.js";
 import type { AppReader } from "../machines/app-reader.js";
-import type { RegionAppStates } from "../machines/region-parts.js";
+import type { RegionAppStates } from "../machines/region-app-states.js";
 import { Backlog } from "@patina/view";
 import { systemClock } from "@patina/view-io";
 
@@ -20,11 +20,11 @@ export class OwnNames {
   #isStarted = false;
 
   /** `onChanged` is called with a name whose spellings have changed. */
-  constructor(daemon: Daemon, appReader: AppReader, parts: RegionAppStates, onChanged: (name: string) => void) {
+  constructor(daemon: Daemon, appReader: AppReader, appStates: RegionAppStates, onChanged: (name: string) => void) {
     this.#daemon = daemon;
     this.#appReader = appReader;
     this.#onChanged = onChanged;
-    parts.onChanged((app) => {
+    appStates.onChanged((app) => {
       if (!this.#isStarted) return;
       if (app === undefined) this.#queueAllApps();
       else this.#queueApp(app);

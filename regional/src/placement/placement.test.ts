@@ -7,7 +7,7 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { connectToRouters, systemClock } from "@patina/view-io";
 import { defaultViewConfig, type FleetPart, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
-import { RegionAppStates } from "../machines/region-parts.js";
+import { RegionAppStates } from "../machines/region-app-states.js";
 import { AppReader } from "../machines/app-reader.js";
 import { PlacementFinder } from "./placement.js";
 import { openRegionStore } from "../testing/region-store.js";
@@ -32,13 +32,13 @@ write({ table: "machines", values: { id: "m1", app: "here", state: "started", ad
 let hasSynced = true;
 const replica = replicaStateOf({ ...CURRENT_REPLICA, hasSynced: () => hasSynced });
 const daemon = { database, replica, freshness: FRESH, members: () => [], onEvent: () => undefined };
-const parts = new RegionAppStates({
+const appStates = new RegionAppStates({
   daemon,
   appReader: new AppReader(database),
   availability: { reasonsToAvoid: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
   rules,
 });
-afterAll(() => parts.close());
+afterAll(() => appStates.close());
 
 /** `saved` has the states that a router sent earlier, by app. */
 function finder(routers: readonly string[], saved: Record<string, FleetPart> = {}): PlacementFinder {
@@ -50,7 +50,7 @@ function finder(routers: readonly string[], saved: Record<string, FleetPart> = {
     routers: () => routers,
     own: {
       name: "iad",
-      replyOf: (app) => parts.replyOf(app),
+      replyOf: (app) => appStates.replyOf(app),
       spellingsOf: () => undefined,
       onChanged: () => undefined,
     },
@@ -64,7 +64,7 @@ function finder(routers: readonly string[], saved: Record<string, FleetPart> = {
   return new PlacementFinder({
     isWholeFleet: () => false,
     region: "iad",
-    parts,
+    appStates,
     view,
     source,
     rules,

@@ -24,7 +24,7 @@ import {
 import { monotonicMs } from "@patina/system";
 import { ALL_OTHERS, type AppSnapshot, toPlacedRegion, type View, withAddedAge, type WorkerSource } from "@patina/view";
 import { parseResolveOptions, snapshotWhenLoaded } from "@patina/view-io";
-import type { RegionAppStates } from "../machines/region-parts.js";
+import type { RegionAppStates } from "../machines/region-app-states.js";
 import { askRouters } from "./ask-routers.js";
 
 const INSTANCES_MAX = 1000;
@@ -42,7 +42,7 @@ interface PlacementFinderOptions {
   readonly rules: EndpointRules;
   readonly view: View;
   readonly source: WorkerSource;
-  readonly parts: Pick<RegionAppStates, "replyOf" | "trackReplica">;
+  readonly appStates: Pick<RegionAppStates, "replyOf" | "trackReplica">;
   /** How long this agent's replica has been stale, or 0 if it is current. */
   readonly staleMs: () => number;
   /** Whether this region is known to be the only one, in a fleet without routers. */
@@ -94,7 +94,8 @@ export class PlacementFinder {
 
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
   get mayReuseResponses(): boolean {
-    return this.#options.parts.trackReplica().may("count-as-current") && this.#ownRegionStatus.contact === undefined;
+    const { appStates } = this.#options;
+    return appStates.trackReplica().may("count-as-current") && this.#ownRegionStatus.contact === undefined;
   }
 
   /**
@@ -102,8 +103,8 @@ export class PlacementFinder {
    * The response stays valid until the app or `isWholeFleet` changes, or `mayReuseResponses` becomes false.
    */
   cacheablePlacement(app: string): Placement | undefined {
-    const { region, parts, isWholeFleet } = this.#options;
-    const { part } = parts.replyOf(app);
+    const { region, appStates, isWholeFleet } = this.#options;
+    const { part } = appStates.replyOf(app);
     const replicaStaleMs = 0;
     const here = part && toPlacedRegion(region, part, replicaStaleMs);
     // A reused response must not change with time. An age above 0 would grow, and records of moves would expire.

@@ -11,15 +11,15 @@ import {
 } from "@patina/view";
 import { appNames } from "../machines/app-list.js";
 import type { AppReader } from "../machines/app-reader.js";
-import type { RegionAppStates } from "../machines/region-parts.js";
+import type { RegionAppStates } from "../machines/region-app-states.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { parseToken, type WriteWaiter } from "./read-your-writes.js";
 
 interface RouterFeedInputs {
   readonly daemon: Daemon;
   readonly appReader: AppReader;
-  readonly workers: Workers;
+  readonly liveness: WorkerLiveness;
   readonly availability: MachineAvailability;
 }
 
@@ -27,28 +27,28 @@ interface RouterFeedInputs {
  * Opens the feed for routers. This feed always serves the replica, with a status that says how reliable the data is.
  */
 export function openRouterFeed(
-  { daemon, appReader, workers, availability }: RouterFeedInputs,
-  parts: RegionAppStates,
-  waiting: WriteWaiter,
+  { daemon, appReader, liveness, availability }: RouterFeedInputs,
+  appStates: RegionAppStates,
+  writeWaiter: WriteWaiter,
 ): Feed {
   const { generation } = daemon.database.cluster;
   const feed = new Feed({
     clock,
     appsMax: viewConfig.appsMax,
     source: {
-      replyOf: (app) => parts.replyOf(app),
+      replyOf: (app) => appStates.replyOf(app),
       status: () => ({
         generation,
         lag_ms: 0,
         excluded: availability.excluded,
         ...replicaStatus(daemon.replica, clock.monotonicMs()),
-        ...(workers.hasRollCall && { witnessed: true }),
+        ...(liveness.hasRollCall && { witnessed: true }),
       }),
-      apps: () => (parts.trackReplica().may("list-apps") ? appNames(daemon, appReader) : undefined),
-      wait: async (token, withinMs) => waiting.waitForWrite(parseToken(token), withinMs),
+      apps: () => (appStates.trackReplica().may("list-apps") ? appNames(daemon, appReader) : undefined),
+      wait: async (token, withinMs) => writeWaiter.waitForWrite(parseToken(token), withinMs),
     },
   });
-  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  appStates.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
   daemon.onStop(() => feed.close());
   return feed;
 }
@@ -58,10 +58,10 @@ export function openRouterFeed(
  * stale, for example if the gossip port is blocked. The feed then serves copies that `borrowed` relays through a
  * router from another agent of the region.
  */
-export function openWatchFeed(parts: RegionAppStates, { borrowed }: WorkerSource, generation: number): Feed {
+export function openWatchFeed(appStates: RegionAppStates, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined; // Send nothing until the relayed copy arrives.
-    const fromReplica = parts.replyOf(app);
+    const fromReplica = appStates.replyOf(app);
     const relayed = borrowed.replacementFor(app, fromReplica.part);
     if (relayed === undefined) return fromReplica;
     // The relayed copy may itself have been missing changes for `staleMs`. Clients see only `age_ms`, so raise that
@@ -79,7 +79,7 @@ export function openWatchFeed(parts: RegionAppStates, { borrowed }: WorkerSource
       release: (app) => borrowed.release(app),
     },
   });
-  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  appStates.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
   borrowed.onChanged((app) => feed.changed(app));
   return feed;
 }

@@ -1,7 +1,7 @@
 /**
  * Wires together the components with which a worker resolves apps anywhere in the fleet. The data flows like this:
  *
- *   own replica ──► parts ──► feed ──► routers
+ *   own replica ──► appStates ──► feed ──► routers
  *                     ▼
  *   a router ─────► source ──► view (a cache) ──► watches ──► clients that watch an app in all regions
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
@@ -26,9 +26,9 @@ import type { AppReader } from "../machines/app-reader.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import { OwnWrites } from "../machines/own-writes.js";
 import { PeerProbe } from "../machines/peer-probe.js";
-import { RegionAppStates } from "../machines/region-parts.js";
+import { RegionAppStates } from "../machines/region-app-states.js";
 import { staleMsOf } from "../machines/staleness.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import type { Routers } from "../routers/routers.js";
 import { FollowedFile } from "./followed-file.js";
 import { ownCatalog } from "./own-catalog.js";
@@ -39,7 +39,7 @@ import { openRouterFeed, openWatchFeed } from "./region-feeds.js";
 interface WorkerViewOptions {
   readonly daemon: Daemon;
   readonly appReader: AppReader;
-  readonly workers: Workers;
+  readonly liveness: WorkerLiveness;
   readonly availability: MachineAvailability;
   readonly routers: Routers;
   readonly rules: EndpointRules;
@@ -48,8 +48,8 @@ interface WorkerViewOptions {
 }
 
 export interface WorkerView {
-  readonly parts: RegionAppStates;
-  readonly waiting: WriteWaiter;
+  readonly appStates: RegionAppStates;
+  readonly writeWaiter: WriteWaiter;
   /** The feed to which routers subscribe. */
   readonly feed: Feed;
   /** The feed for clients that watch an app in this region. While the replica is stale, it has borrowed data. */
@@ -70,9 +70,9 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 
   // Read this region's apps from the replica, and offer them to the routers.
   const { address, advertise = address } = daemon.config.gossip;
-  const parts = new RegionAppStates({ ...options, ownAddress: advertise });
-  const waiting = new WriteWaiter(daemon);
-  const feed = openRouterFeed(options, parts, waiting);
+  const appStates = new RegionAppStates({ ...options, ownAddress: advertise });
+  const writeWaiter = new WriteWaiter(daemon);
+  const feed = openRouterFeed(options, appStates, writeWaiter);
   const probe = new PeerProbe(daemon);
 
   // Add the other regions' apps, which come from a router.
@@ -83,33 +83,33 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     connect: connectToRouters,
     routers: () => routers.urlsInOrderFor(daemon.nodeId),
     peers: regionPeers(daemon),
-    own: ownRegion(options, parts, probe),
+    own: ownRegion(options, appStates, probe),
     rules,
     keepMs,
     // These gauges are read only when metrics are scraped, by which time `view` and `watches` below exist.
     onUpdate: addViewMetrics(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
-  reportProblems(options, source, parts, probe);
+  reportProblems(options, source, appStates, probe);
 
   // Cache the combined results, and stream their changes to clients.
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const file = openCacheFile(options, source, view);
-  const watchFeed = openWatchFeed(parts, source, daemon.database.cluster.generation);
+  const watchFeed = openWatchFeed(appStates, source, daemon.database.cluster.generation);
 
   daemon.onStop(async () => {
     await file.waitForLogRestart();
-    for (const component of [watchFeed, watches, file, view, source, parts]) component.close();
+    for (const component of [watchFeed, watches, file, view, source, appStates]) component.close();
   });
   const catalog = ownCatalog({ daemon, rules, feed, source, view });
-  return { parts, waiting, feed, watchFeed, source, view, watches, catalog };
+  return { appStates, writeWaiter, feed, watchFeed, source, view, watches, catalog };
 }
 
 /** Notes failures of the link to the routers, and registers the warnings for `patina status`. */
 function reportProblems(
   options: WorkerViewOptions,
   source: WorkerSource,
-  parts: RegionAppStates,
+  appStates: RegionAppStates,
   probe: PeerProbe,
 ): void {
   const { daemon, routers } = options;
@@ -117,7 +117,7 @@ function reportProblems(
     if (source.link.failure !== undefined) routers.noteFailure();
   });
   watchUnreachableRouters(daemon, routers, source);
-  daemon.watchFinding("oversized-apps", () => parts.oversizedAppsWarning);
+  daemon.watchFinding("oversized-apps", () => appStates.oversizedAppsWarning);
   watchIsolation(daemon, source, probe);
 }
 
@@ -128,12 +128,14 @@ function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSour
 
 /** Gives `WorkerSource` this region's apps, and the facts from which it decides whether to rely on the replica. */
 function ownRegion(
-  { daemon, appReader, workers, routers }: WorkerViewOptions,
-  parts: RegionAppStates,
+  { daemon, appReader, liveness, routers }: WorkerViewOptions,
+  appStates: RegionAppStates,
   probe: PeerProbe,
 ): OwnRegion {
   const spellingListeners = new Set<(name: string) => void>();
-  const names = new OwnNames(daemon, appReader, parts, (name) => spellingListeners.forEach((notify) => notify(name)));
+  const names = new OwnNames(daemon, appReader, appStates, (name) =>
+    spellingListeners.forEach((notify) => notify(name)),
+  );
   const writes = new OwnWrites(daemon);
   return {
     name: daemon.database.cluster.name,
@@ -141,18 +143,18 @@ function ownRegion(
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
     hasWritten: (app, id) => writes.wasWrittenWhileStale(app, id),
-    replyOf: (app) => parts.replyOf(app),
+    replyOf: (app) => appStates.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
     isSettling: () => daemon.replica.is("settling"),
     prefersOldLists: () => !daemon.replica.may("replace-old-lists"),
-    hasRollCall: () => workers.hasRollCall,
+    hasRollCall: () => liveness.hasRollCall,
     reachesNoPeer: () => probe.reachesNone,
-    cutOffSinceMs: () => workers.cutOffSinceMs,
+    cutOffSinceMs: () => liveness.cutOffSinceMs,
     onChanged: (listener) => {
       // A change in the facts above can affect every app.
-      workers.onCutOffChanged(() => listener(ALL_APPS));
+      liveness.onCutOffChanged(() => listener(ALL_APPS));
       routers.onWholeFleetChanged(() => listener(ALL_APPS));
       probe.onChanged(() => listener(ALL_APPS));
       daemon.onEvent((event) => {
@@ -160,7 +162,7 @@ function ownRegion(
           listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.
       });
       spellingListeners.add(listener);
-      parts.onChanged(listener);
+      appStates.onChanged(listener);
     },
   };
 }

@@ -19,7 +19,7 @@ import {
   WHOLE_REGION,
 } from "@patina/endpoints";
 import type { HostAgent, RouterReports } from "../machines/host-agent.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { splitIntoBatches, writeRows } from "./write-rows.js";
 
 /** The most hosts that one tick handles. The others wait for the next second. */
@@ -37,7 +37,7 @@ type Step = [host: AbsentWorkerHost, nextRecord: AbsenceRecord];
 
 export class AutoRemoval {
   readonly #daemon: HostAgent;
-  readonly #workers: Workers;
+  readonly #workers: WorkerLiveness;
   readonly #routerReports: RouterReports;
   readonly #absenceTracker: AbsenceTracker;
   readonly #lastFailureMsByHost = new Map<string, number>();
@@ -48,7 +48,7 @@ export class AutoRemoval {
   #lastIsolatedMs = -Infinity;
   #isWriting = false;
 
-  constructor(daemon: HostAgent, workers: Workers, routerReports: RouterReports) {
+  constructor(daemon: HostAgent, workers: WorkerLiveness, routerReports: RouterReports) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#routerReports = routerReports;

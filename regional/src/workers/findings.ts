@@ -4,7 +4,7 @@ import { absenceOf, UNCONFIRMED_TEXTS, WHOLE_REGION } from "@patina/endpoints";
 import { shellWord, whoText } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { joinNames, NAMED_MAX } from "./finding-names.js";
 import { watchLeaseFindings } from "./lease-findings.js";
 import type { LifeCycle } from "./life-cycle.js";
@@ -38,7 +38,7 @@ const READ_EVERY_MS = 30_000;
 
 export function watchWorkerFindings(
   daemon: HostAgent,
-  workers: Workers,
+  workers: WorkerLiveness,
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
 ): void {
@@ -53,7 +53,7 @@ export function watchWorkerFindings(
 }
 
 /** Warns if this worker is still running although it was removed, or replaced by another host. */
-function watchRemoved(daemon: HostAgent, workers: Workers, availability: MachineAvailability): void {
+function watchRemoved(daemon: HostAgent, workers: WorkerLiveness, availability: MachineAvailability): void {
   const { worker } = daemon.database.owners.self;
   const resume = `patina workers resume ${shellWord(worker)}`;
   daemon.watchFinding("removed-worker", () => {
@@ -66,7 +66,7 @@ function watchRemoved(daemon: HostAgent, workers: Workers, availability: Machine
 }
 
 /** Warns if machines are still registered under one of this worker's former names. */
-function watchRenamed(daemon: HostAgent, workers: Workers, availability: MachineAvailability): void {
+function watchRenamed(daemon: HostAgent, workers: WorkerLiveness, availability: MachineAvailability): void {
   const { database, nodeId } = daemon;
   const region = database.cluster.name;
   const withMachines = new WorkersWithMachines(daemon, availability);
@@ -217,7 +217,7 @@ export function watchOwnHostFindings(
 /** Asks for a clean-up of rows that will stay until an operator deletes them. */
 function watchAbandonedRows(
   daemon: HostAgent,
-  workers: Workers,
+  workers: WorkerLiveness,
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
 ): void {
@@ -243,7 +243,7 @@ function watchAbandonedRows(
 function awaitsAutoDeletion(
   worker: string,
   { database }: HostAgent,
-  workers: Workers,
+  workers: WorkerLiveness,
   availability: MachineAvailability,
 ): boolean {
   const { orders } = database;
@@ -260,7 +260,7 @@ function awaitsAutoDeletion(
  */
 function watchHiddenMachines(
   daemon: HostAgent,
-  workers: Workers,
+  workers: WorkerLiveness,
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
 ): void {

@@ -16,7 +16,7 @@ import type { HostAgent } from "../machines/host-agent.js";
 import type { LifeCycle } from "./life-cycle.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import { workersHavingMachines } from "./worker-rows.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { joinNames } from "./finding-names.js";
 
 /** The most problems of a registrar that a finding quotes. The registrar's log has all of them. */
@@ -24,7 +24,7 @@ const PROBLEMS_NAMED_MAX = 2;
 
 export function watchLeaseFindings(
   daemon: HostAgent,
-  workers: Workers,
+  workers: WorkerLiveness,
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
 ): void {
@@ -60,7 +60,11 @@ function expiredLeasesWithRows(
 }
 
 /** Describes the Kubernetes clusters whose registrar has stopped renewing its lease. */
-function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
+function describeKubernetesLeases(
+  { database }: HostAgent,
+  workers: WorkerLiveness,
+  lifeCycle: LifeCycle,
+): string | undefined {
   // Kubernetes leases are stored under `NO_WORKER`, and their `boot` field names the worker whose agent holds them.
   const leases = database.registrars.of(NO_WORKER);
   // Exactly one agent reports each lease. That is normally the holder, but the region's coordinator takes over if the

@@ -11,7 +11,7 @@ import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@pati
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { workersHavingMachines } from "./worker-rows.js";
 import { splitIntoBatches, writeRows } from "./write-rows.js";
 
@@ -39,11 +39,11 @@ export interface Removed {
 
 export class LifeCycle {
   readonly #daemon: HostAgent;
-  readonly #workers: Workers;
+  readonly #workers: WorkerLiveness;
   readonly #availability: MachineAvailability;
   #isAdopting = false;
 
-  constructor(daemon: HostAgent, workers: Workers, availability: MachineAvailability) {
+  constructor(daemon: HostAgent, workers: WorkerLiveness, availability: MachineAvailability) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#availability = availability;

@@ -4,7 +4,7 @@
  */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import type { WorkerTracking } from "./worker-tracking.js";
 
 export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: WorkerTracking): void {
@@ -18,7 +18,7 @@ export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: Work
  * Lists the workers that have an outage, and when each outage began. A restart is not listed, because a cleanly stopped
  * worker counts as down only after a minute.
  */
-function downIn(daemon: Daemon, workers: Workers): Down[] {
+function downIn(daemon: Daemon, workers: WorkerLiveness): Down[] {
   const { monotonicMs, wallMs } = daemon.now();
   return [...workers.down].flatMap(([name, { exclusion, state }]) => {
     // An outage is an unreachable worker (no `exclusion`) or a clean stop (`left`). The other exclusions, such as an
@@ -34,7 +34,7 @@ function downIn(daemon: Daemon, workers: Workers): Down[] {
 }
 
 /** How long each absent agent with this worker name has been away. */
-function agentAbsencesMs(workers: Workers, name: string, monotonicMs: number): number[] {
+function agentAbsencesMs(workers: WorkerLiveness, name: string, monotonicMs: number): number[] {
   return workers.agentsOf(name).flatMap(({ node, departure }) => {
     const absence = workers.absenceOf(node);
     if (absence === undefined) return [];

@@ -12,7 +12,7 @@ import { AppError, hlcToMs, type RowWrite, safeWallMsOf, type Write } from "@pat
 import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { writeRows } from "./write-rows.js";
 
 export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
@@ -22,7 +22,7 @@ type Inputs = Pick<HostAgent, "database" | "nodeId" | "now" | "write" | "replica
 
 export class OwnName {
   readonly #daemon: Inputs;
-  readonly #workers: Workers;
+  readonly #workers: WorkerLiveness;
   readonly #name: string;
   /** Whether the region had no record of this agent when the agent started. */
   readonly #isNewAgent: boolean;
@@ -30,7 +30,7 @@ export class OwnName {
   #isStartupWaitOver = false;
   #isWriting = false;
 
-  constructor(daemon: Inputs, workers: Workers) {
+  constructor(daemon: Inputs, workers: WorkerLiveness) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#name = daemon.database.owners.self.worker;

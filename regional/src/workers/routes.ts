@@ -30,7 +30,7 @@ export interface WorkerRouteParts {
   readonly workers: WorkerTracking;
   readonly appReader: AppReader;
   readonly routers: Routers;
-  readonly worker: { readonly source: WorkerSource };
+  readonly workerView: { readonly source: WorkerSource };
 }
 
 const waitMsSchema = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
@@ -192,7 +192,7 @@ async function drain<State>(
   };
 }
 
-function borrowedDrain({ worker: { source } }: WorkerRouteParts, worker: string): { borrowed_drain?: true } {
+function borrowedDrain({ workerView: { source } }: WorkerRouteParts, worker: string): { borrowed_drain?: true } {
   return source.borrowed.hasDrainOf(worker) ? { borrowed_drain: true } : {};
 }
 

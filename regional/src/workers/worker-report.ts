@@ -10,7 +10,7 @@ import { type EndpointRules, machineIdOf, healthOfRow } from "@patina/endpoints"
 import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
 import { workerColumns } from "../machines/machines.js";
-import type { Workers } from "../machines/workers.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import type { WorkerTracking } from "./worker-tracking.js";
 import { machinesOn } from "./worker-rows.js";
 
@@ -44,7 +44,7 @@ export function addWorkerReportRoute(app: Hono, parts: Parts): void {
  */
 async function describeAgent(
   daemon: Daemon,
-  workers: Workers,
+  workers: WorkerLiveness,
   worker: string,
 ): Promise<Pick<Report, "hosts" | "reasons" | "findings">> {
   const apiByNode = new Map(daemon.members().map(({ nodeId, meta }) => [nodeId, meta.api]));

@@ -12,7 +12,7 @@ import { OwnRemovalHandler } from "./own-removal.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
 import { MachineAvailability } from "../machines/machine-availability.js";
-import { Workers } from "../machines/workers.js";
+import { WorkerLiveness } from "../machines/worker-liveness.js";
 
 export interface WorkerOptions {
   readonly addressColumn: string;
@@ -21,7 +21,7 @@ export interface WorkerOptions {
 }
 
 export class WorkerTracking {
-  readonly workers: Workers;
+  readonly workers: WorkerLiveness;
   readonly availability: MachineAvailability;
   readonly lifeCycle: LifeCycle;
   readonly registrars: OwnRegistrars;
@@ -31,7 +31,7 @@ export class WorkerTracking {
   readonly #autoRemoval: AutoRemoval;
 
   constructor(daemon: HostAgent, { addressColumn, routerReports, savedDownNodes }: WorkerOptions) {
-    this.workers = new Workers(daemon, routerReports, savedDownNodes);
+    this.workers = new WorkerLiveness(daemon, routerReports, savedDownNodes);
     daemon.watchMinority(() => this.workers.cutOffSinceMs !== undefined);
     // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
     // before any endpoint list shows its possibly outdated rows. It never runs before `#unconfirmed` is assigned.

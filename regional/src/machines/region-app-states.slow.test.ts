@@ -9,15 +9,15 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { AppReader } from "./app-reader.js";
 import { listInstances } from "./instances.js";
-import { RegionAppStates } from "./region-parts.js";
+import { RegionAppStates } from "./region-app-states.js";
 
 let region: RegionStore;
-let parts: RegionAppStates;
+let appStates: RegionAppStates;
 let out: OutOfService;
 let listeners: ((event: AgentEvent) => void)[];
 const opened: RegionAppStates[] = [];
 
-function openParts(): RegionAppStates {
+function openAppStates(): RegionAppStates {
   const { database } = region;
   const daemon = {
     database,
@@ -28,12 +28,12 @@ function openParts(): RegionAppStates {
   };
   const vouching = { reasonsToAvoid: () => ({ hosts: { worker: {} }, out }), onChanged: () => undefined };
   opened.push(new RegionAppStates({ daemon, appReader: new AppReader(database), availability: vouching, rules }));
-  return must(opened.at(-1), "the parts");
+  return must(opened.at(-1), "the app states");
 }
 
 beforeEach(() => {
   [region, out, listeners] = [openRegionStore((sql) => sql.replace("-- @owner worker\n", "")), {}, []];
-  parts = openParts();
+  appStates = openAppStates();
 });
 
 afterEach(() => {
@@ -61,7 +61,7 @@ function put(
   for (let at = 0; at < count; at += atOnce) commit(rows.slice(at, at + atOnce));
 }
 
-const partOf = (app: string, from = parts): RegionPart => must(from.replyOf(app).part, "a part");
+const partOf = (app: string, from = appStates): RegionPart => must(from.replyOf(app).part, "a part");
 const endpointsOf = (part: RegionPart) =>
   listMachines([{ ...part, region: "iad", instances: part.machines }], rules).filter(({ isUsed }) => isUsed);
 
@@ -109,14 +109,14 @@ test("an app of too many bytes keeps its endpoints, says what it lacks, and is w
   put("small", 1, () => ({ meta: "y".repeat(5000) }));
   const part = partOf("huge");
   expect([part.shortened, endpointsOf(part).length, JSON.stringify(part).length < 20_000]).toEqual([true, 30, true]);
-  expect([partOf("small").shortened, parts.oversizedAppsWarning]).toEqual([
+  expect([partOf("small").shortened, appStates.oversizedAppsWarning]).toEqual([
     undefined,
     expect.stringContaining("huge (its rows lack"),
   ]);
   const page = listInstances(region.database, "huge", 1000);
   expect([page.machines.length, page.leftOut, page.machines[0]?.["meta"]]).toEqual([10, 20, meta]);
   commit(Array.from({ length: 30 }, (_, n) => ({ table: "machines", values: { id: `huge-${n}` }, deleted: true })));
-  expect([partOf("huge").class, parts.oversizedAppsWarning]).toEqual([null, undefined]);
+  expect([partOf("huge").class, appStates.oversizedAppsWarning]).toEqual([null, undefined]);
 });
 
 test("in a full region the heaviest app gives way to one that needs less", () => {
@@ -140,14 +140,14 @@ test("of 12,000 machines those stay that pass, and each tag has some", () => {
   out = { workers: { first: "drained" } };
   const part = partOf("big");
   expect([endpointsOf(part).length, part.left_out]).toEqual([2000, 2000]);
-  expect(parts.oversizedAppsWarning).toContain("big (2000 machines are left out)");
+  expect(appStates.oversizedAppsWarning).toContain("big (2000 machines are left out)");
 });
 
 test("destroyed machines fill a list up to 1,000, and make no app incomplete", () => {
   put("old", 3000, (n) => ({
     state: n % 1000 === 999 ? (["started", "stopped", "created"][Math.floor(n / 1000)] ?? "") : "destroyed",
   }));
-  const { machines, left_out: leftOut } = partOf("old", openParts());
+  const { machines, left_out: leftOut } = partOf("old", openAppStates());
   const living = machines.filter(({ state }) => state !== "destroyed");
   expect([machines.length, living.length, leftOut]).toEqual([1000, 3, undefined]);
 });

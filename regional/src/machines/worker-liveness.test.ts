@@ -8,7 +8,7 @@ import { appsOn, machinesOf } from "./machines.js";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { OwnName } from "../workers/own-name.js";
 import { MachineAvailability } from "./machine-availability.js";
-import { Workers } from "./workers.js";
+import { WorkerLiveness } from "./worker-liveness.js";
 
 const log = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 const now = systemNow;
@@ -19,14 +19,14 @@ const member = (nodeId: string, state: Member["state"]): Member => {
 let region: RegionStore;
 let members: Member[];
 let onEvent: (event: AgentEvent) => void;
-let workers: Workers;
+let liveness: WorkerLiveness;
 
 beforeEach(() => {
   region = openRegionStore();
   members = [];
   const { database } = region;
   const [nodeId = ""] = database.origin.match(/^.{32}/) ?? [];
-  workers = new Workers(
+  liveness = new WorkerLiveness(
     {
       nodeId,
       database,
@@ -53,9 +53,9 @@ test("an agent names its own worker once, and is neither ready nor writable befo
   const write = async (one: Write) => must(database.commit([one], 1)[0], "an outcome");
   const ownName = new OwnName(
     { database, log, write, nodeId: database.owners.self.node, now, replica: replicaStateOf(CURRENT_REPLICA) },
-    workers,
+    liveness,
   );
-  workers.start();
+  liveness.start();
   expect(ownName.unreadyReasons).toEqual([expect.stringContaining("recording its worker's name")]);
   expect(ownName.writeRefusalError?.code).toBe("not-ready");
   ownName.tick();
@@ -71,7 +71,7 @@ test("an agent that cannot record its worker's name becomes ready all the same",
   const write = async (): Promise<never> => Promise.reject(new Error("the disk is full"));
   const ownName = new OwnName(
     { database, log, write, nodeId: database.owners.self.node, now, replica: replicaStateOf(CURRENT_REPLICA) },
-    workers,
+    liveness,
   );
   ownName.tick();
   await expect.poll(() => ownName.unreadyReasons).toEqual([]);
@@ -91,15 +91,15 @@ test("machines of a worker that goes down are named until it returns, and only r
     write(...database.workers.buildNameWrites(node, worker));
   }
   const told: (readonly string[])[] = [];
-  workers.onChanged((changed) => told.push(changed));
+  liveness.onChanged((changed) => told.push(changed));
   const vouching = new MachineAvailability(
     { database, onEvent: () => undefined, now, replica: replicaStateOf(CURRENT_REPLICA) },
-    workers,
+    liveness,
     "address",
   );
   const hosts = (): unknown => machinesOf(database, vouching, "web", { limit: 10 }).hosts;
   members = [member("a", "alive"), member("b", "alive")];
-  workers.start();
+  liveness.start();
   expect([hosts(), told]).toEqual([{ worker: {} }, []]);
   members = [member("a", "dead"), member("b", "alive")];
   onEvent({ kind: "member", member: member("a", "dead"), previous: "alive" });

@@ -41,7 +41,7 @@ const GATHER_MS = 50;
 const AGEING_TICKS = 30;
 const NO_ABSENT_HOSTS = "";
 
-export class Workers {
+export class WorkerLiveness {
   readonly #daemon: Inputs;
   readonly #routerReports: Pick<RouterReports, "recentlySeenAgents">;
   readonly #savedDownNodes: SavedDownNodes;

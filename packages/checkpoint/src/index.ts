@@ -40,10 +40,10 @@ export {
   readLatestGenerationRecord,
   openGeneration,
   highestRecordedGeneration,
-  recordedOrSpareGeneration,
 } from "./manifest/generation.js";
 export {
   currentGenerationIfNewer,
+  findNewerGeneration,
   highestGenerationInUse,
   type CurrentGeneration,
 } from "./manifest/current-generation.js";

@@ -16,17 +16,14 @@ import { AppError, asAppError } from "@patina/base";
 import {
   checkOwnership,
   type CurrentGeneration,
-  currentGenerationIfNewer as searchOriginalsAndCheckpoints,
   DATABASE_FILE,
+  findNewerGeneration,
   finishInterruptedRestore,
   foreignStoreError,
-  isDamage,
   isOutage,
   isWorthWaitingFor,
   listCheckpoints,
   type ObjectStore,
-  readLatestGenerationRecord as readNewestRecordOrCopy,
-  recordedOrSpareGeneration as newestNumberIncludingCopies,
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { generationIn } from "@patina/database";
@@ -189,40 +186,6 @@ async function seedGenerationIfStoreEmpty(start: StartOptions, objects: ObjectSt
   if (generation === FIRST_GENERATION) return undefined;
   say("the store has no checkpoint: this node starts empty, in the generation of its seeds", { generation });
   return generation;
-}
-
-/**
- * Returns the store's newest generation with its record (`operatorRestore`), or undefined unless it is newer than
- * `localGeneration`. Each record is stored twice, in case the original is lost.
- */
-async function findNewerGeneration(
-  objects: ObjectStore,
-  cluster: string,
-  localGeneration: number,
-): Promise<CurrentGeneration | undefined> {
-  // The search ignores the copies. Suppose that the original record of generation 3 is lost. If generation 3 has
-  // checkpoints, the search returns generation 3 without a record. Otherwise, the search misses generation 3. In both
-  // cases, `newestRecordNumber` is 3, because the copy still exists.
-  const [searchResult, newestRecordNumber] = await Promise.all([
-    searchOriginalsAndCheckpoints(objects, cluster, localGeneration),
-    newestNumberIncludingCopies(objects, cluster),
-  ]);
-  const isOriginalLost = newestRecordNumber > localGeneration && lacksRecord(searchResult, newestRecordNumber);
-  if (!isOriginalLost) return searchResult;
-  try {
-    const copy = await readNewestRecordOrCopy(objects, cluster);
-    return copy === undefined ? searchResult : { generation: copy.generation, operatorRestore: copy };
-  } catch (thrown) {
-    if (isDamage(thrown)) return searchResult; // The copy is unusable too.
-    throw thrown;
-  }
-}
-
-/** Whether the search has found neither the record of generation `recordNumber` nor a later generation. */
-function lacksRecord(searchResult: CurrentGeneration | undefined, recordNumber: number): boolean {
-  if (searchResult === undefined) return true;
-  if (searchResult.generation > recordNumber) return false; // A later generation makes the record irrelevant.
-  return searchResult.operatorRestore?.generation !== recordNumber;
 }
 
 /** Returns the generation in which a node starts although it cannot read the store. */

@@ -5,15 +5,22 @@
  * Each restore writes a record of the generation that it starts, but that record can be lost. For example, if the
  * bucket is emptied, the members stay in their generation and simply write new checkpoints. This file therefore
  * considers both the records and the generation numbers in the checkpoints' ids.
+ *
+ * A record may also survive as a copy in the spare, which costs two more requests to read. The searches differ in which
+ * objects count as a sign of a generation. The first three are in `generation.ts`.
+ *
+ *   Search                       Records   Copies   Checkpoints   Result
+ *   highestRecordedGeneration    yes       no       no            a number
+ *   recordedOrSpareGeneration    yes       yes      no            a number
+ *   readLatestGenerationRecord   yes       yes      no            the record
+ *   highestGenerationInUse       yes       yes      yes           a number, which a restore must exceed
+ *   currentGenerationIfNewer     yes       no       yes           a proven generation, for a running agent
+ *   findNewerGeneration          yes       yes      yes           a proven generation, for a starting agent
  */
 import { readManifest } from "./catalog.js";
 import { listCheckpoints } from "./list-checkpoints.js";
 import type { GenerationRecord } from "./generation-record.js";
-import {
-  readLatestGenerationRecord as readLatestRecord,
-  highestRecordedGeneration,
-  recordedOrSpareGeneration,
-} from "./generation.js";
+import { readLatestGenerationRecord, highestRecordedGeneration, recordedOrSpareGeneration } from "./generation.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
@@ -80,13 +87,47 @@ export async function currentGenerationIfNewer(
   }
 
   // 4. There is no proof. Step 2 suppressed the damaged record's error, so read the record again to throw that error.
-  const latestRecord = await readLatestRecord(objects, cluster);
+  const latestRecord = await readLatestGenerationRecord(objects, cluster);
   return { generation: highestRecorded, operatorRestore: latestRecord };
+}
+
+/**
+ * Returns the store's newest generation with its record (`operatorRestore`), or undefined unless it is newer than
+ * `localGeneration`. Each record is stored twice, in case the original is lost.
+ */
+export async function findNewerGeneration(
+  objects: ObjectStore,
+  cluster: string,
+  localGeneration: number,
+): Promise<CurrentGeneration | undefined> {
+  // Suppose that the original record of generation 3 is lost. If generation 3 has checkpoints, the first search
+  // returns generation 3 without a record. Otherwise, it misses generation 3. In both cases, `newestRecordNumber` is 3,
+  // because the copy still exists.
+  const [searchResult, newestRecordNumber] = await Promise.all([
+    currentGenerationIfNewer(objects, cluster, localGeneration),
+    recordedOrSpareGeneration(objects, cluster),
+  ]);
+  const isOriginalLost = newestRecordNumber > localGeneration && lacksRecord(searchResult, newestRecordNumber);
+  if (!isOriginalLost) return searchResult;
+  try {
+    const copy = await readLatestGenerationRecord(objects, cluster);
+    return copy === undefined ? searchResult : { generation: copy.generation, operatorRestore: copy };
+  } catch (thrown) {
+    if (isDamage(thrown)) return searchResult; // The copy is unusable too.
+    throw thrown;
+  }
+}
+
+/** Whether the search has found neither the record of generation `recordNumber` nor a later generation. */
+function lacksRecord(searchResult: CurrentGeneration | undefined, recordNumber: number): boolean {
+  if (searchResult === undefined) return true;
+  if (searchResult.generation > recordNumber) return false; // A later generation makes the record irrelevant.
+  return searchResult.operatorRestore?.generation !== recordNumber;
 }
 
 async function latestRecordUnlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
   try {
-    return await readLatestRecord(objects, cluster);
+    return await readLatestGenerationRecord(objects, cluster);
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
     return undefined;

@@ -12,7 +12,7 @@ import { needsLinux } from "@patina/base/testing";
 import { readService } from "@patina/consul-protocol";
 import { Issuer } from "@patina/security/testing";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import { probe } from "./probe.js";
+import { isProbed, probe } from "./probe.js";
 import { addressLookupFor } from "./check-addresses.js";
 
 /** Nothing listens at the address of its name. */
@@ -48,7 +48,9 @@ afterAll(() => {
 });
 
 async function run(check: object, port: number, isImplied = true): Promise<string> {
-  const [first] = readService({ name: "a", check: { timeout: "50s", ...check } }, "request").service.checks;
+  const first = readService({ name: "a", check: { timeout: "50s", ...check } }, "request").service.checks.find(
+    isProbed,
+  );
   const own = { host: WORKER.host, port };
   const { output } = await probe(
     must(first, "a check"),
@@ -103,9 +105,14 @@ test.each<[string, string, (socket: Socket) => unknown]>([
   ["stays open", "passing", () => undefined],
 ])("a published port on loopback that %s is %s", async (_, status, onConnection) => {
   const port = await listen(createServer().on("connection", onConnection));
-  const [check] = readService({ name: "a", check: { tcp: true } }, "request").service.checks;
+  const check = readService({ name: "a", check: { tcp: true } }, "request").service.checks.find(isProbed);
   const address = { host: "127.0.0.1", port, isPublished: true };
   expect(await probe(must(check, "a check"), address, () => [], new AbortController().signal)).toMatchObject({
     status,
   });
+});
+
+test("a gRPC check over TLS asks for HTTP/2, which a server of HTTP/1.1 refuses", async () => {
+  const check = { grpc: `127.0.0.1:${securePort}`, GRPCUseTLS: true, TLSSkipVerify: true };
+  expect(await run(check, securePort)).toMatch(/^gRPC check 127\.0\.0\.1:PORT: .*no application protocol/);
 });

@@ -25,7 +25,11 @@ export interface Attempt {
 }
 
 /** Resolves once the connection is open, including the TLS handshake if the check uses TLS. */
-export async function connectTo(attempt: Attempt, address: Address | undefined): Promise<Socket> {
+export async function connectTo(
+  attempt: Attempt,
+  address: Address | undefined,
+  protocols: Pick<ConnectionOptions, "ALPNProtocols"> = {},
+): Promise<Socket> {
   if (address?.port === undefined) throw new Error("the service has no port");
   const { check, signal } = attempt;
   const { host, port } = address;
@@ -33,7 +37,6 @@ export async function connectTo(attempt: Attempt, address: Address | undefined):
   if (!check.usesTls) return socket;
   // The server name in TLS must not be an IP address. An empty name is not sent.
   const servername = check.tlsName || (isIpv4(host) || isIpv6(host) ? "" : host);
-  const protocols = check.kind === "grpc" ? { ALPNProtocols: ["h2"] } : {};
   const secured = closedBy(signal, connectSecurely({ socket, host, servername, ...trustOf(check), ...protocols }));
   await once(secured, "secureConnect");
   return secured;

@@ -20,7 +20,7 @@ const TAG_OF_STATUS = 0x08;
 export async function probeGrpc(attempt: Attempt, target: string): Promise<Result> {
   const { check, signal } = attempt;
   const [authority = "", ...service] = target.split("/");
-  const socket = await connectTo(attempt, parseAddress(authority));
+  const socket = await connectTo(attempt, parseAddress(authority), { ALPNProtocols: ["h2"] });
   const session = connect(`${check.usesTls ? "https" : "http"}://${authority}`, { createConnection: () => socket });
   session.on("error", () => undefined); // The stream reports the same error.
   signal.addEventListener("abort", () => session.destroy());

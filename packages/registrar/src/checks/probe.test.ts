@@ -5,7 +5,7 @@ import { type AddressInfo, createServer as createRawServer } from "node:net";
 import { must } from "@patina/base";
 import { type Dialect, readService } from "@patina/consul-protocol";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { probe } from "./probe.js";
+import { isProbed, probe } from "./probe.js";
 
 const server = createServer((request, response) => {
   const [, code = "", ...next] = (request.url ?? "").split(/[/?]/);
@@ -26,7 +26,7 @@ beforeAll(async () => {
 afterAll(() => server.close().closeAllConnections());
 
 async function run(check: object, dialect: Dialect = "request"): Promise<string> {
-  const [first] = readService({ name: "a", check: { timeout: "50s", ...check } }, dialect).service.checks;
+  const first = readService({ name: "a", check: { timeout: "50s", ...check } }, dialect).service.checks.find(isProbed);
   const { status, output } = await probe(must(first, "a check"), own, () => [], new AbortController().signal);
   return `${status} ${output.replace(`127.0.0.1:${own.port}`, "OWN")}`;
 }

@@ -16,13 +16,38 @@ import type { Result } from "./tally.js";
 /** How long Docker's proxy may take to close a connection that the container has refused. */
 const PROXY_CLOSES_WITHIN_MS = 500;
 
+type ProbedKind = Exclude<Check["kind"], "ttl">;
+export type ProbedCheck = Check & { readonly kind: ProbedKind };
+
+interface Prober {
+  /** `isPublished` is true if the service's port is one that Docker publishes. */
+  readonly run: (attempt: Attempt, target: string, isPublished: boolean) => Promise<Result>;
+  /** Describes the probe in its output, which anyone with read access to the region can see. */
+  readonly titleOf: (check: Check, target: string) => string;
+}
+
+const PROBERS: Record<ProbedKind, Prober> = {
+  http: { run: probeHttp, titleOf: ({ method }, url) => `HTTP ${method} ${withoutSecrets(url)}` },
+  tcp: {
+    run: async (attempt, target, isPublished) =>
+      isPublished && !attempt.check.usesTls ? probePublishedPort(attempt, target) : probeTcp(attempt, target),
+    titleOf: (_check, target) => `TCP connect ${target}`,
+  },
+  grpc: { run: probeGrpc, titleOf: (_check, target) => `gRPC check ${target}` },
+};
+
+export function isProbed(check: Check): check is ProbedCheck {
+  return check.kind !== "ttl";
+}
+
 /** `serviceAddress` is used if the check names only a path, or no target at all. */
 export async function probe(
-  check: Check,
+  check: ProbedCheck,
   serviceAddress: Address & { readonly isPublished?: boolean },
   addressesOf: AddressLookup,
   stop: AbortSignal,
 ): Promise<Result> {
+  const { run, titleOf } = PROBERS[check.kind];
   const probeOver = new AbortController();
   setMaxListeners(Infinity, probeOver.signal); // Each socket adds a listener, and redirects can open many sockets.
   const closeConnections = (): void => probeOver.abort();
@@ -35,10 +60,8 @@ export async function probe(
     output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
   });
   try {
-    let run = serviceAddress.isPublished === true && !check.usesTls ? probePublishedPort : probeTcp;
-    if (check.kind === "http") run = probeHttp;
-    else if (check.kind === "grpc") run = probeGrpc;
-    return withTitle(await run({ check, addressesOf, signal: probeOver.signal }, target));
+    const attempt = { check, addressesOf, signal: probeOver.signal };
+    return withTitle(await run(attempt, target, serviceAddress.isPublished === true));
   } catch (thrown) {
     const output = probeOver.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
     return withTitle({ status: "critical", output });
@@ -69,13 +92,9 @@ async function probePublishedPort(attempt: Attempt, target: string): Promise<Res
   return { status: "passing", output: "Success" };
 }
 
-/**
- * Describes the probe for its output. It omits a URL's password and query, because anyone with read access to the
- * region can see the output.
- */
-function titleOf({ kind, method }: Check, target: string): string {
-  if (kind !== "http") return `${kind === "tcp" ? "TCP connect" : "gRPC check"} ${target}`;
-  return `HTTP ${method} ${target.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//")}`;
+/** Omits a URL's password and query. */
+function withoutSecrets(url: string): string {
+  return url.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//");
 }
 
 /** A failed connection has one error for each address that was tried. The first is for the best address. */

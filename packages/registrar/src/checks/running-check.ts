@@ -15,7 +15,7 @@ import type { DiscoveredService } from "../listing.js";
 import type { WorkerLocation } from "../worker-address.js";
 import { LongTimer } from "./long-timer.js";
 import { untilProbeMayStart } from "./probe-pace.js";
-import { probe } from "./probe.js";
+import { isProbed, probe, type ProbedCheck } from "./probe.js";
 import { addResult, firstTally, type Result, type Tally } from "./tally.js";
 import { addressLookupFor } from "./check-addresses.js";
 
@@ -79,12 +79,12 @@ export class RunningCheck {
     this.#worker = worker;
     this.#events = events;
     this.#tally = firstTally(check, initial, initial.isNextFinal);
-    this.#hasResult = check.kind === "ttl";
+    this.#hasResult = !isProbed(check);
     this.#startOrCancelDeregisterTimer();
     const isCritical = initial.status === "critical";
-    if (check.kind !== "ttl") {
+    if (isProbed(check)) {
       const quickTries = isCritical ? STARTING_TRIES : 0;
-      void this.#probe(quickTries, initial.retries);
+      void this.#probe(check, quickTries, initial.retries);
     } else if (!isCritical) {
       this.#scheduleNext(() => this.report(EXPIRED), initial.leftMs);
     }
@@ -134,7 +134,7 @@ export class RunningCheck {
   }
 
   /** Probes once, and schedules the next probe. */
-  async #probe(quickTries: number, failuresToIgnore = 0): Promise<void> {
+  async #probe(check: ProbedCheck, quickTries: number, failuresToIgnore = 0): Promise<void> {
     await untilProbeMayStart();
     const { aborted: wasStoppedMeanwhile } = this.#stopped.signal;
     if (wasStoppedMeanwhile) return;
@@ -144,7 +144,7 @@ export class RunningCheck {
       isPublished: this.#isPublished,
     };
     const result = await probe(
-      this.check,
+      check,
       serviceAddress,
       addressLookupFor(this.#worker, this.#mayProbeAnyAddress),
       this.#stopped.signal,
@@ -152,12 +152,12 @@ export class RunningCheck {
     if (this.#stopped.signal.aborted) return;
     const hasFailed = result.status === "critical";
     if (hasFailed && failuresToIgnore > 0)
-      return this.#scheduleNext(() => void this.#probe(quickTries, failuresToIgnore - 1), STARTING_EVERY_MS);
+      return this.#scheduleNext(() => void this.#probe(check, quickTries, failuresToIgnore - 1), STARTING_EVERY_MS);
 
     const quickTriesLeft = hasFailed ? quickTries - 1 : 0;
     const { intervalMs } = this.check;
     const pauseMs = quickTriesLeft > 0 ? Math.min(intervalMs, STARTING_EVERY_MS) : intervalMs;
-    this.#scheduleNext(() => void this.#probe(quickTriesLeft), pauseMs);
+    this.#scheduleNext(() => void this.#probe(check, quickTriesLeft), pauseMs);
     this.#update(addResult(this.check, this.#tally, result));
   }
 

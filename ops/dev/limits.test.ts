@@ -13,7 +13,7 @@ import { defaultDatabaseLimits, EVENTS_MAX, schemaLimits } from "@patina/databas
 import { defaultPublisherConfig, defaultSummaryConfig } from "@patina/publisher";
 import { logLimits } from "@patina/telemetry";
 import { defaultCatalogLimits, defaultViewConfig, defaultWatchConfig } from "@patina/view";
-import { defaultWatchLimits } from "@patina/view-io";
+import { defaultWatchLimits, LINKS_MAX } from "@patina/view-io";
 import { expect, test } from "vitest";
 
 const count = (value: number): string => value.toLocaleString("en-US");
@@ -68,7 +68,7 @@ const LIMITS = {
   "Characters in a worker name": count(longest((name) => agentConfigSchema.shape.worker.safeParse(name).success)),
   "Characters in a region name": count(longest((name) => agentConfigSchema.shape.cluster.safeParse({ name }).success)),
   "Watch WebSockets per agent": count(defaultServerLimits.socketsMax),
-  "Streaming connections from workers to one router": count(defaultServerLimits.socketsMax),
+  "Streaming connections from workers to one router": count(LINKS_MAX),
   "Size of a request's path and headers": bytes(defaultServerLimits.headerBytesMax),
   "API connections": count(defaultServerLimits.connectionsMax),
   "Pending responses per connection": count(defaultServerLimits.pipelinedMax),

@@ -6,7 +6,7 @@
 export { addEndpointsRoute } from "./endpoints-route.js";
 export { requestAny } from "./links/any-agent.js";
 export { connectToRegions, connectToRouters } from "./links/connect.js";
-export { LINK_PATH, linkSocket } from "./links/link-socket.js";
+export { LINK_PATH, LINKS_MAX, linkSocket } from "./links/link-socket.js";
 export { PLACEMENT_STATUS, parseResolveOptions } from "./resolve-options.js";
 export { snapshotWhenLoaded } from "./settled.js";
 export { systemClock } from "./system-clock.js";

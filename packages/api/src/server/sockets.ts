@@ -23,6 +23,8 @@ import { type ApiSocket, wrapWebSocket } from "./api-socket.js";
  */
 export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined, share: string) => void) & {
   readonly messageBytesMax?: number;
+  /** Replaces the server's `socketsMax` for this path. */
+  readonly socketsMax?: number;
   readonly need?: Need;
 };
 
@@ -38,6 +40,7 @@ const UNGUARDED_SHARE = "";
 interface SocketEndpoint {
   readonly webSockets: WebSocketServer;
   readonly slots: ConnectionSlots<Socket>;
+  readonly socketsMax: number;
 }
 
 /** The returned function closes every socket. */
@@ -45,15 +48,15 @@ export function serveSockets(
   server: Server,
   handlers: ReadonlyMap<string, SocketHandler>,
   admit: AdmitSocket,
-  { socketsMax, upgradeWaitMs }: ServerLimits,
+  limits: ServerLimits,
 ): () => void {
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
   // Each path has its own limit, so that the connections of workers cannot crowd out clients' watches.
   const endpoints = new Map<string, SocketEndpoint>();
-  for (const [path, { messageBytesMax = MESSAGE_BYTES_MAX }] of handlers) {
+  for (const [path, { messageBytesMax = MESSAGE_BYTES_MAX, socketsMax = limits.socketsMax }] of handlers) {
     const webSockets = new WebSocketServer({ noServer: true, maxPayload: messageBytesMax });
-    endpoints.set(path, { webSockets, slots: new ConnectionSlots<Socket>(socketsMax) });
+    endpoints.set(path, { webSockets, slots: new ConnectionSlots<Socket>(socketsMax), socketsMax });
   }
 
   const onUpgrade = async (request: IncomingMessage, stream: Socket, head: Buffer): Promise<void> => {
@@ -64,7 +67,7 @@ export function serveSockets(
     try {
       const lease = await admit(request, path, handler.need ?? { right: "read" });
       const share = lease?.share ?? UNGUARDED_SHARE;
-      if (!takeSlot(endpoint.slots, stream, share)) throw tooMany(socketsMax);
+      if (!takeSlot(endpoint.slots, stream, share)) throw tooMany(endpoint.socketsMax);
       endpoint.webSockets.handleUpgrade(request, stream, head, (socket) =>
         destroyOnError(stream, () => handler(wrapWebSocket(socket, stream), lease?.caller, share)),
       );
@@ -72,7 +75,7 @@ export function serveSockets(
       await refuse(thrown, stream);
     }
   };
-  const closeUpgradedStreams = takeUpgrades(server, upgradeWaitMs, onUpgrade);
+  const closeUpgradedStreams = takeUpgrades(server, limits.upgradeWaitMs, onUpgrade);
 
   return () => {
     closeUpgradedStreams();

@@ -62,8 +62,8 @@ async function agentWithRoom(feed: Feed) {
     httpRequests.push(c.req.path);
     await next();
   });
-  const sockets = new Map([[LINK_PATH, linkSocket(feed)]]);
-  const server = await serveApi(routes, { host: "127.0.0.1", port: 0 }, { sockets, limits: { socketsMax: 1 } });
+  const sockets = new Map([[LINK_PATH, linkSocket(feed, 1)]]);
+  const server = await serveApi(routes, { host: "127.0.0.1", port: 0 }, { sockets });
   onTestFinished(async () => server.close());
   return { api: `http://127.0.0.1:${server.port}`, httpRequests };
 }

@@ -14,6 +14,11 @@ export const LINK_PATH = "/v1/link";
 const NEED = { right: "read", isForGuests: true } as const;
 
 /**
+ * A worker keeps a spare connection to each router that it has asked while its own was slow, so one router may need
+ * room for every worker of the fleet. The rest of the API's connections remain for clients.
+ */
+export const LINKS_MAX = 12_288;
+/**
  * If a subscriber has more unread bytes than this, its changes wait, and it later gets only each app's latest state.
  */
 const BUFFERED_BYTES_MAX = 4 << 20;
@@ -29,8 +34,12 @@ const SLICE_MS = 2;
 /** A subscriber with more unhandled input than this is disconnected. */
 const WAITING_CHARS_MAX = 16 << 20;
 
-export function linkSocket(feed: Feed): SocketHandler {
-  return Object.assign((socket: ApiSocket) => serve(feed, socket), { messageBytesMax: MESSAGE_BYTES_MAX, need: NEED });
+export function linkSocket(feed: Feed, socketsMax = LINKS_MAX): SocketHandler {
+  return Object.assign((socket: ApiSocket) => serve(feed, socket), {
+    messageBytesMax: MESSAGE_BYTES_MAX,
+    socketsMax,
+    need: NEED,
+  });
 }
 
 function serve(feed: Feed, socket: ApiSocket): void {

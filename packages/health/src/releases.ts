@@ -5,7 +5,7 @@
 import type { Reported } from "./facts.js";
 
 /** The previous release. A running fleet must be upgraded one release at a time. */
-const OLDEST_SUPPORTED = "0.5.0";
+const OLDEST_SUPPORTED = "0.6.0";
 
 /** This avoids `localeCompare`, whose first call takes about 30 ms. */
 export function isSupported(version: string): boolean {

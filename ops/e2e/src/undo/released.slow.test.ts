@@ -18,7 +18,7 @@ interface Released {
   readonly salvage: string;
 }
 
-const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82"];
+const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82", "467b11b62"];
 const ROWS = "SELECT id || ' ' || cpus FROM machines ORDER BY id";
 const CHECKPOINTED = ["m1 1", "m2 20", "m4 4"];
 

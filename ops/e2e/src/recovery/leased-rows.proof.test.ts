@@ -1,16 +1,7 @@
 /** Rollbacks of a region in which schedulers hold leases, with and without `--keep-leased`. */
 import { EXIT } from "@patina/base";
 import { holdLease } from "@patina/client";
-import {
-  buildRelease,
-  type Fleet,
-  type Host,
-  LAST_RELEASE,
-  needsRelease,
-  outputOf,
-  patinaIn,
-  runCommand,
-} from "@patina/testkit";
+import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { findingsOf } from "../testing/disks.js";
 import { startExample } from "../testing/examples.js";
@@ -123,6 +114,6 @@ test("the last release follows such a rollback, and can plan the next one", need
   await outputOf(fleet.patina(...rollback, "--keep-leased"));
   await fleet.untilEqual("iad");
   expect(await machineIds(second)).toEqual(running);
-  const plan = await outputOf(runCommand(process.execPath, [patinaIn(release), ...rollback, "--dry-run"], fleet.env));
+  const plan = await outputOf(runPatina([...rollback, "--dry-run"], fleet.env, release));
   expect(plan).toContain(`would start generation ${(await generationAt(second)) + 1}`);
 });

@@ -3,7 +3,7 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { API } from "@patina/contract";
-import { buildRelease, type Fleet, type Host, needsRelease, outputOf, until } from "@patina/testkit";
+import { buildRelease, type Fleet, type Host, needsRelease, outputOf, patinaCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { expectFinding, untilCheckpointed } from "../testing/restores.js";
@@ -99,8 +99,7 @@ describe("a rebuilt index", () => {
     const release = buildRelease("00e4f0f2");
     const { fleet, router } = await fleetWithDomains(release);
     const { id } = await router.client.call(API.createCheckpoint);
-    const command = [process.execPath, join(release, "ops/cli/bin/patina.js"), ...REBUILD] as const;
-    const earlier = router.startService("rebuild", command, fleet.env);
+    const earlier = router.startService("rebuild", patinaCommand(release, ...REBUILD), fleet.env);
     await until("the router of 0.4.0 cannot start", () => router.log().includes("schema-destructive"), 120_000);
     await earlier.kill();
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { CEPH_PROGRAMS, startCephServer } from "@patina/checkpoint/testing";
 import { openObjectStore } from "@patina/checkpoint";
-import { buildRelease, needsRelease, outputOf, patinaIn, runCommand, runPatina, until } from "@patina/testkit";
+import { buildRelease, needsRelease, outputOf, runPatina, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
@@ -94,7 +94,7 @@ test(
     const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
     const [sealed, next, key] = [storeUrl(fleet, "sealed"), storeUrl(fleet, "next"), join(fleet.dir, "key.json")];
     const earlier = async (keyFile: string, ...args: string[]) =>
-      runCommand(process.execPath, [patinaIn(release), ...args], { ...fleet.env, PATINA_CHECKPOINT_KEY_FILE: keyFile });
+      runPatina(args, { ...fleet.env, PATINA_CHECKPOINT_KEY_FILE: keyFile }, release);
     await outputOf(earlier(key, "checkpoint", "keygen", key, "--encrypt"));
     for (const host of [first, second]) await host.restart({ "checkpoint.store": sealed, "checkpoint.key_file": key });
     await put(first, ["a"]);

@@ -1,15 +1,6 @@
 /** Machine files, tokens and certificates of the release b5eda3d keep working, and can be revoked after an upgrade. */
 import { join } from "node:path";
-import {
-  buildRelease,
-  type Host,
-  needsRelease,
-  outputOf,
-  patinaIn,
-  runCommand,
-  succeeds,
-  until,
-} from "@patina/testkit";
+import { buildRelease, type Host, needsRelease, outputOf, runPatina, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { clientPair, clientWith, headerFor, isAccepted } from "../testing/listeners.js";
@@ -24,7 +15,7 @@ test(
     onTestFinished(async () => fleet.stop());
     const [first, second] = [await fleet.add("iad", { release }), await fleet.add("iad", { release })];
     const earlier = async (...args: string[]): Promise<string> =>
-      (await outputOf(runCommand(process.execPath, [patinaIn(release), ...args], fleet.env))).trim();
+      (await outputOf(runPatina(args, fleet.env, release))).trim();
     const credentialsOf = async (name: string) => {
       const dir = join(fleet.dir, name);
       await earlier("tls", "client", "--ca", fleet.authority("iad"), "--name", name, "--right", "read", "--out", dir);

@@ -20,7 +20,7 @@ async function start(release: string, hosts: Readonly<Record<string, number>>): 
   return fleet;
 }
 
-test.each(["b5eda3d", "84c443d", "83e042a2", "00e4f0f2"])(
+test.each(["b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82"])(
   "a fleet of %s keeps its rows and deletions, accepts a new host, and restores from the checkpoints of both releases",
   options,
   async (commit) => {
@@ -47,7 +47,7 @@ test.each(["b5eda3d", "84c443d", "83e042a2", "00e4f0f2"])(
   },
 );
 
-describe.each(["84c443d", "83e042a2", "00e4f0f2"] as const)("%s", (commit) => {
+describe.each(["84c443d", "83e042a2", "00e4f0f2", "6f3983d82"] as const)("%s", (commit) => {
   test("leaves drains, revocations, enrolments and followed apps that today's agents use", options, async () => {
     const release = buildRelease(commit);
     const fleet = await start(release, { global: 1, iad: 2, fra: 1 });

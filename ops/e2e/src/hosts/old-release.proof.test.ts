@@ -46,12 +46,15 @@ async function outdatedIn(fleet: Fleet): Promise<string[]> {
 }
 
 // The page misses this member if an agent of 0.4.0 or 0.5.0 reports to the router, because reports carry no version.
-test("a member of 0.4.0 replicates, and status reports it until it is upgraded", options, async () => {
-  const fleet = await start(buildRelease("00e4f0f2"));
+test.each([
+  ["0.5.0", "6f3983d82"],
+  ["0.4.0", "00e4f0f2"],
+])("a member of %s replicates, and status reports it until it is upgraded", options, async (version, commit) => {
+  const fleet = await start(buildRelease(commit));
   await fleet.host("global-1").upgrade();
   await put(await fleet.add("iad"), ["new"]);
   await expectRows(fleet, ["old", "new"]);
-  expect(await outdatedIn(fleet)).toEqual(["iad-1 0.4.0"]);
+  expect(await outdatedIn(fleet)).toEqual([`iad-1 ${version}`]);
 
   await fleet.host("iad-1").upgrade();
   expect(await outdatedIn(fleet)).toEqual([]);
@@ -113,6 +116,7 @@ test(
 );
 
 test.each([
+  ["6f3983d82", "0.5.0"],
   ["00e4f0f2", "0.4.0"],
   ["83e042a2", "0.3.0"],
   ["84c443d", "0.2.0"],
@@ -126,7 +130,7 @@ test.each([
   }
   const timeline = await fleet.patina("timeline");
   expect(timeline).toMatchObject(
-    version === "0.4.0" ? { status: 0 } : { stderr: expect.stringContaining("runs an older release") },
+    ["0.4.0", "0.5.0"].includes(version) ? { status: 0 } : { stderr: expect.stringContaining("runs an older release") },
   );
   await expectRows(fleet, ["old"]);
 });

@@ -9,8 +9,12 @@ const LONG = { ...NEEDS, timeout: 1_200_000 };
 /** Running agents can move to this directory, because their units may always write there. */
 const MOUNT_NEXT_STORE = "mount --mkdir --bind /mnt/shared/next /var/lib/patina-checkpoints";
 
-/** Version 0.4.0 is included for what it leaves behind: unnamed routers, older units and private files in the store. */
-const RELEASES: readonly Release[] = [LAST_RELEASE, "00e4f0f2"];
+/**
+ * These are included for what they leave behind. Both leave keys that the socket's group can read, and version 0.4.0 also
+ * leaves unnamed routers, older units and private files in the store.
+ */
+const OLDER_RELEASES: readonly Release[] = ["6f3983d82", "00e4f0f2"];
+const RELEASES = [LAST_RELEASE, ...OLDER_RELEASES];
 
 const AS_APPLICATION = "runuser -u application --";
 /** Lists the files that a member of the socket's group can change, or can read although they may hold a secret. */
@@ -53,7 +57,8 @@ async function upgradedFleet(release: Release, ...names: string[]): Promise<Debi
   for (const name of names) {
     const host = site.host(name);
     await host.run("useradd --groups patina application");
-    expect(await host.run(OPEN_TO_APPLICATION)).toContain("member.key");
+    const openBefore: unknown = OLDER_RELEASES.includes(release) ? expect.stringContaining("member.key") : "";
+    expect(await host.run(OPEN_TO_APPLICATION)).toEqual(openBefore);
     await host.run(`dpkg --install ${present}`);
     // The released agent is still running.
     await expectOnlySocket(site, name);

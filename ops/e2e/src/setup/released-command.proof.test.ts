@@ -3,13 +3,12 @@ import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import {
   buildRelease,
+  CHECKOUT,
   type Fleet,
   LAST_RELEASE,
   needsRelease,
   outputOf,
-  PATINA,
-  patinaIn,
-  runCommand,
+  runPatina,
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -71,6 +70,18 @@ const SINCE_6F3983D82 = [
   "apps list --health emptied -o json",
 ];
 
+const SINCE_467B11B62 = [
+  "fleet init --region iad --checkpoints file://DIR/shared --dir DIR/stores",
+  "fleet set-store file://DIR/own --region iad --encrypt --dir DIR/stores",
+  "fleet set-store file://DIR/shared/inside --global --dir DIR/stores",
+  "fleet settings --dir DIR/stores -o json",
+  "checkpoint policy s3://bucket/iad --role writer --principal arn:aws:iam::123456789012:role/iad -o json",
+  "checkpoint doctor --region iad -o json",
+  "region rollback --region iad --to latest --keep-leased --dry-run -o json",
+  "region restore --region iad --from latest --replace --at-once --dry-run -o json",
+  "region restore --region iad --from latest --keep-leased",
+];
+
 function fieldsIn(value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
   if (typeof value !== "object" || value === null) return [];
@@ -89,11 +100,11 @@ describe("scripts keep working", needsRelease("b09532c"), () => {
 
   afterAll(async () => fleet.stop());
 
-  function runnerOf(program: string): (line: string) => Promise<{ status: number; fields: string[] }> {
+  function runnerOf(release: string): (line: string) => Promise<{ status: number; fields: string[] }> {
     const dir = mkdtempSync(join(fleet.dir, "scripts-"));
     return async (line) => {
       const words = line.replaceAll("DIR", dir).split(" ");
-      const { status, stdout } = await runCommand(process.execPath, [program, ...words], fleet.env);
+      const { status, stdout } = await runPatina(words, fleet.env, release);
       return { status, fields: line.endsWith("-o json") ? [...new Set(fieldsIn(JSON.parse(stdout)))] : [] };
     };
   }
@@ -103,9 +114,20 @@ describe("scripts keep working", needsRelease("b09532c"), () => {
     ["b5eda3d", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D]],
     ["83e042a2", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2]],
     ["00e4f0f2", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2]],
-    [LAST_RELEASE, [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2, ...SINCE_6F3983D82]],
+    ["6f3983d82", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2, ...SINCE_6F3983D82]],
+    [
+      LAST_RELEASE,
+      [
+        ...WITHOUT_AGENTS,
+        ...SINCE_B5EDA3D,
+        ...SINCE_83E042A2,
+        ...SINCE_00E4F0F2,
+        ...SINCE_6F3983D82,
+        ...SINCE_467B11B62,
+      ],
+    ],
   ] as const)("of %s", { timeout: 900_000 }, async (release, lines) => {
-    const [released, present] = [runnerOf(patinaIn(buildRelease(release))), runnerOf(PATINA)];
+    const [released, present] = [runnerOf(buildRelease(release)), runnerOf(CHECKOUT)];
     for (const line of lines) {
       const [was, is] = [await released(line), await present(line)];
       const lost = was.fields.filter((field) => !is.fields.includes(field));

@@ -20,13 +20,16 @@ export const OPERATOR = "alice";
 export const SETTLES_WITHIN_MS = 120_000;
 const SOFTWARE = { isBare: true, packages: ["openssh-server", "sudo"], installable: ["haproxy", "nginx"] };
 
-/** A script for the release step `deb`, without the tools that the other steps need. */
+/**
+ * A script for the release step `deb`, without the tools that the other steps need. Releases before 0.6.0 name no exact
+ * version of Node.js.
+ */
 function packScript(release: Release): string {
-  return `import { prepareNode } from "./ops/dev/release/nodes.mjs";
+  return `import * as nodes from "./ops/dev/release/nodes.mjs";
 import { layOutDebian, packDebian } from "./ops/dev/release/${release === "00e4f0f2" ? "packages" : "debian"}.mjs";
 import { packNpm } from "./ops/dev/release/packages.mjs";
 import { out } from "./ops/dev/release/run.mjs";
-const node = await prepareNode("24");
+const node = await nodes.prepareNode(nodes.PACKAGED_NODE?.version ?? "24");
 packDebian(layOutDebian(packNpm(), node), 1, out);`;
 }
 

@@ -11,7 +11,7 @@ const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [-
   --fleet           three-hosts (the default) or two-regions, which First steps sets up
   --rows            adds this many machines to the region before the checkpoint (default: 1000)
   --poison-leased   also writes bad data into leased rows, and rolls back without --keep-leased
-  --release last    runs the last release, which has no --keep-leased, and does not judge the figures
+  --release last    runs the last release, and does not judge the figures
   --keep            keeps the hosts' configurations and logs
 `;
 const OPTIONS = {

@@ -41,7 +41,7 @@ export interface Series {
 
 /** It begins with the rollback's command. */
 export interface Run extends Span {
-  /** Which promises apply. The last release made none. */
+  /** Which promises apply. The last release only serves as a baseline, so none apply to it. */
   readonly rule: "keep-leased" | "revert-leased" | "last-release";
   readonly commandEndedMs: number;
   readonly series: readonly Series[];

@@ -38,7 +38,7 @@ export async function playRollback(order: RollbackOrder, under: string, say: Sta
     await apps.changeAfterCheckpoint();
     await clients.start(apps.all);
     await untilServed(stage, clients, apps);
-    const run = await rollBack(stage, clients, checkpoint, ruleOf(order));
+    const run = await rollBack(stage, clients, checkpoint, order);
     const programs = [...apps.schedulers, ...clients.proxies, ...fleet.workers.map(({ registrar }) => registrar)];
     const exits = programs.flatMap(({ name, failures }) => failures.map((words) => `${name} has exited: ${words}`));
     return { ...run, faults: [...exits, ...stage.takeFailures(), ...(await faultsAfter(stage, run, order.rows))] };
@@ -94,9 +94,9 @@ async function untilServed(stage: Stage, clients: Clients, apps: Apps): Promise<
   );
 }
 
-async function rollBack(stage: Stage, clients: Clients, checkpoint: string, rule: Run["rule"]): Promise<Run> {
+async function rollBack(stage: Stage, clients: Clients, checkpoint: string, order: RollbackOrder): Promise<Run> {
   const { fleet, traffic, say } = stage;
-  const flags = ["--region", NEAR, "--to", checkpoint, "--yes", ...(rule === "keep-leased" ? ["--keep-leased"] : [])];
+  const flags = ["--region", NEAR, "--to", checkpoint, "--yes", ...(order.poisonsLeased ? [] : ["--keep-leased"])];
   say(`rolling back at ${fleet.nowMs()} by the clock of the agents' logs`);
   const fromMs = sharedMs();
   const command = fleet.patina("region", "rollback", ...flags);
@@ -115,7 +115,7 @@ async function rollBack(stage: Stage, clients: Clients, checkpoint: string, rule
     traffic.read();
     return traffic.knownUntilMs(stage.callers) >= toMs;
   });
-  return { rule, fromMs, commandEndedMs, toMs, series: seriesSince(stage, clients, fromMs), faults: [] };
+  return { rule: ruleOf(order), fromMs, commandEndedMs, toMs, series: seriesSince(stage, clients, fromMs), faults: [] };
 }
 
 async function faultsAfter(stage: Stage, run: Run, rows: number): Promise<string[]> {

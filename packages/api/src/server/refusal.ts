@@ -30,16 +30,19 @@ export async function refuse(thrown: unknown, stream: Socket, overrides: { statu
   setTimeout(() => stream.destroy(), LINGER_MS).unref();
 }
 
+export function refuseLargeHeaders(stream: Socket, headerBytesMax: number): void {
+  if (refused.has(stream)) return;
+  const message = `the path and the headers have more than ${headerBytesMax} bytes`;
+  void refuse(new AppError("headers-too-large", message, { hint: "Send long values in the body." }), stream);
+}
+
 /**
  * Handles an error of Node's HTTP parser. The parser reports each further piece of a rejected request again, so those
  * are ignored.
  */
 export function refuseUnreadable({ code = "" }: NodeJS.ErrnoException, stream: Socket, headerBytesMax: number): void {
   if (refused.has(stream)) return;
-  if (stream.writable && code === "HPE_HEADER_OVERFLOW") {
-    const message = `the path and the headers have more than ${headerBytesMax} bytes`;
-    return void refuse(new AppError("headers-too-large", message, { hint: "Send long values in the body." }), stream);
-  }
+  if (stream.writable && code === "HPE_HEADER_OVERFLOW") return refuseLargeHeaders(stream, headerBytesMax);
   // If anything has been written to the connection, another response may be in progress, and a status line would
   // corrupt it.
   if (stream.writable && stream.bytesWritten === 0 && (code.startsWith("HPE_") || code === TIMED_OUT)) {

@@ -13,12 +13,12 @@ import type { TierAccess } from "../access/middleware.js";
 import { apiRequestOf, quickRequestOf } from "../access/node-request.js";
 import type { Level } from "../rights.js";
 import { type DirectRoute, withFastPath } from "./direct-route.js";
+import { limitHeadersAfterOffers, ServerRequest } from "./offers.js";
 import { limitPipelining } from "./pipelining.js";
 import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
 import { refuseUnreadable } from "./refusal.js";
 import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
 import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js";
-import { ServerRequest } from "./upgrades.js";
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
 const REQUEST_MS_MAX = 3_600_000;
@@ -70,6 +70,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   const closeSockets = serveSockets(server, sockets, admitSocket, limits);
+  limitHeadersAfterOffers(server, headerBytesMax);
   server.emit("listening"); // Node starts to time out stalled requests only after this event.
   return {
     onConnection: (socket) => void server.emit("connection", socket),
@@ -105,7 +106,13 @@ function requestListener(app: Hono, extra: ExtraHandlers, { pipelinedMax }: Serv
   // response which is ready at once is sent without further delay.
   const fetchFromApp: Parameters<typeof getRequestListener>[0] =
     anonymous === undefined ? app.fetch : (request, env) => app.fetch(request, { ...env, anonymous });
-  const honoListener = getRequestListener(fetchFromApp, { hostname: "localhost" });
+  const serveWithHono = getRequestListener(fetchFromApp, { hostname: "localhost" });
+  const honoListener: typeof serveWithHono = (request, response) => {
+    // Hono discards the rest of a refused body, so that the connection can be used again. The web stream that the route
+    // has stopped reading would pause the request, and Hono would then close a connection that the client has reused.
+    if (request.method !== "GET") response.once("finish", () => request.removeAllListeners("data"));
+    return serveWithHono(request, response);
+  };
   const mayResolveApps = (request: IncomingMessage): boolean =>
     guard === undefined || guard.tryAdmitLookup(quickRequestOf(request, anonymous));
   return withFastPath(direct, limitPipelining(honoListener, pipelinedMax), mayResolveApps);

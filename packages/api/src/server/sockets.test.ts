@@ -14,6 +14,12 @@ import type { SocketHandler } from "./sockets.js";
 const app = new Hono();
 app.get("/livez", (c) => c.text("alive"));
 app.post("/livez", async (c) => c.text(await c.req.text()));
+app.post("/refused", async (c) => {
+  const reader = c.req.raw.body?.getReader();
+  await reader?.read();
+  reader?.releaseLock();
+  return c.text("refused", 400);
+});
 app.get("/later", async (c) => c.text(await setImmediate("later")));
 app.get("/never", async () => new Promise<Response>(() => undefined));
 let server: Port;
@@ -76,6 +82,20 @@ describe("a request that offers another protocol", () => {
     }
   });
 
+  test.each([
+    ["no body", ""],
+    ["a large body", "x".repeat(1 << 20)],
+  ])("with %s does not hide that the next headers are too large", async (_, body) => {
+    const socket = await dial(head("POST", "/livez", `Upgrade: h2c\r\nContent-Length: ${body.length}\r\n`));
+    let answers = "";
+    socket.on("data", (bytes) => (answers += String(bytes))).write(body);
+    await expect.poll(() => answers.endsWith(`\r\n\r\n${body}`)).toBe(true);
+    answers = "";
+    socket.write(plain(`/${"a".repeat(17_000)}`));
+    await expect.poll(() => answers).toMatch(/^HTTP\/1\.1 431 .*"code":"headers-too-large"/s);
+    socket.destroy();
+  });
+
   test("is an ordinary request at a WebSocket's path too, and a WebSocket can follow it", async () => {
     const socket = await dial(head("GET", "/v1/echo", "Upgrade: h2c\r\n"));
     expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1\.1 404 .*keep-alive/s);
@@ -83,8 +103,25 @@ describe("a request that offers another protocol", () => {
       `${head("GET", "/v1/echo", WEBSOCKET.replace("websocket", "WebSocket"))}Host: x\r\nConnection: upgrade\r\n\r\n`,
     );
     expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1\.1 101 /);
+    // Together, these messages are larger than the limit on headers.
+    const message = "x".repeat(100);
+    let echoed = "";
+    socket.on("data", (bytes: Buffer) => (echoed += bytes.toString("latin1")));
+    socket.write(`\x81\xe4\0\0\0\0${message}`.repeat(500), "latin1");
+    await expect.poll(() => echoed === `\x81\x64${message}`.repeat(500)).toBe(true);
     socket.destroy();
   });
+});
+
+test("the rest of a refused body is discarded, so that its connection can be used again", async () => {
+  const body = "x".repeat(2 << 20);
+  const refusedAndNext = async (): Promise<string> => {
+    const socket = await dial(head("POST", "/refused", `Content-Length: ${body.length}\r\n`));
+    socket.write(body + head("GET", "/livez", "Host: x\r\nConnection: close\r\n\r\n"));
+    return text(socket).catch(String);
+  };
+  // The server gives up on the body after half a second, which a busy computer may need for it.
+  await expect.poll(refusedAndNext).toMatch(/^HTTP\/1\.1 400 .*refusedHTTP\/1\.1 200 .*alive$/s);
 });
 
 test("a request for a tunnel only ends its connection", async () => {

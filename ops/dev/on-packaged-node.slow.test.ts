@@ -1,7 +1,7 @@
 /** The long tests and the benchmarks must run on the Node.js that users get. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { needs, needsAll, needsLinux } from "@patina/base/testing";
 import { expect, test } from "vitest";
@@ -23,7 +23,7 @@ test("they get the pinned version", needsAll(needsLinux("the packages"), needs("
   expect(execFileSync(node, ["--version"], { encoding: "utf8" })).toBe(`v${pinned}\n`);
 });
 
-test("PATINA_TEST_NODE can select the user's own Node.js, and nothing else", () => {
-  expect(nodeBin("own")).toMatchObject({ status: 0, stdout: `${dirname(process.execPath)}\n` });
+test("PATINA_TEST_NODE=own adds nothing to the PATH, and any other value is refused", () => {
+  expect(nodeBin("own")).toMatchObject({ status: 0, stdout: "\n" });
   expect(nodeBin("22")).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining('"own", not "22"') });
 });

@@ -8,8 +8,9 @@
  * for that version (nodejs/node#65446).
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { headersBeside } from "./headers.mjs";
 import { root, step } from "./step.mjs";
 
@@ -59,8 +60,21 @@ async function compile(node, level, nodeDir) {
   // The package's install script first tries to download a module for the running Node.
   const script = nodeDir === undefined ? "install" : "build-release";
   const flags = level === "quick" ? QUICK_FLAGS : {};
-  const env = { JOBS: "max", ...flags, ...(headers === undefined ? {} : { npm_config_nodedir: headers }) };
+  const env = {
+    JOBS: "max",
+    ...flags,
+    ...(headers === undefined ? {} : { npm_config_nodedir: withoutSpaces(headers) }),
+  };
   await step(`compile SQLite (${level} build)`, ["npm", "run", "--prefix", SOURCE, script], HINT, { env });
+}
+
+/** node-gyp does not quote the directory of the headers. */
+function withoutSpaces(dir) {
+  if (!/\s/.test(dir)) return dir;
+  const home = mkdtempSync(join(tmpdir(), "patina-headers-"));
+  process.once("exit", () => rmSync(home, { recursive: true, force: true }));
+  symlinkSync(resolve(dir), join(home, "node"));
+  return join(home, "node");
 }
 
 function abiOf(node) {

@@ -4,7 +4,7 @@
  *
  * `--node FILE` names Node's own archive for one processor, which then replaces the pinned copy in the packages.
  */
-import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -22,8 +22,11 @@ import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-
 import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 
 const PROCESSORS = ["x64", "arm64"];
-/** The archives of `--node`, by processor. */
-const givenNodes = new Map();
+/** The Node.js for the packages, by processor. */
+const nodes = new Map();
+const nodesDir = mkdtempSync(join(tmpdir(), "patina-nodes-"));
+chmodSync(nodesDir, 0o755); // Some tests run this Node.js as another user.
+process.once("exit", () => rmSync(nodesDir, { recursive: true, force: true }));
 
 /** @typedef {[name: string, run: (dir: string) => unknown]} Step */
 const STEPS = new Map([
@@ -61,7 +64,8 @@ function runTests() {
 }
 
 function nodeFor(arch) {
-  return givenNodes.get(arch) ?? pinnedNode(arch);
+  if (!nodes.has(arch)) nodes.set(arch, pinnedNode(arch, join(nodesDir, arch)));
+  return nodes.get(arch);
 }
 
 function sayPacked(file, arch) {
@@ -122,16 +126,14 @@ function tryDebian(dir) {
 
 /** A run that was given Node's own build must not put the pinned copy into any of its packages. */
 function openArchives(files, steps) {
-  const dir = mkdtempSync(join(tmpdir(), "patina-nodes-"));
-  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
   for (const [at, file] of files.entries()) {
     // npm runs its scripts in the root of the checkout.
-    const node = openNodeArchive(resolve(process.env["INIT_CWD"] ?? ".", file), join(dir, String(at)));
-    if (givenNodes.has(node.arch)) throw new Error(`--node names two archives for ${node.arch}. Pass only one.`);
-    givenNodes.set(node.arch, node);
+    const node = openNodeArchive(resolve(process.env["INIT_CWD"] ?? ".", file), join(nodesDir, String(at)));
+    if (nodes.has(node.arch)) throw new Error(`--node names two archives for ${node.arch}. Pass only one.`);
+    nodes.set(node.arch, node);
   }
   const needed = steps.includes("downloads") || steps.includes("arm64") ? PROCESSORS : [process.arch];
-  const missing = needed.find((arch) => !givenNodes.has(arch));
+  const missing = needed.find((arch) => !nodes.has(arch));
   if (missing === undefined) return;
   const file = `node-v${PACKAGED_NODE.version}-linux-${missing}.tar.xz`;
   throw new Error(`These steps also need Node.js for ${missing}. Pass --node again, with a file such as ${file}.`);

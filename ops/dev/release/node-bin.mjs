@@ -3,28 +3,32 @@
  *
  *   node-bin.mjs packaged   the Node.js in today's packages
  *   node-bin.mjs legacy     the Node.js for releases before 0.6.0, after compiling SQLite for it
- *   node-bin.mjs own        the running Node.js
+ *   node-bin.mjs own        nothing, since the directory of the running Node.js may have programs that must not come first
  */
-import { dirname, join } from "node:path";
+import { join } from "node:path";
+import { takeTurn } from "../build/turn.mjs";
 import { fetchNode, KIND, LEGACY_NODE, PACKAGED_NODE, prepareNode } from "./nodes.mjs";
-import { run } from "./run.mjs";
+import { out, root, run } from "./run.mjs";
 
-const OWN = dirname(process.execPath);
+const OWN = "";
 
 async function binOf(choice) {
   if (choice === "own") return OWN;
-  if (choice === "legacy") return join(await prepareNode(LEGACY_NODE), "bin");
+  if (choice === "legacy") {
+    await takeTurn(root); // Two compiles would share one directory.
+    return join(await prepareNode(LEGACY_NODE), "bin");
+  }
   if (choice !== "packaged") throw new Error(`PATINA_TEST_NODE must be "packaged" or "own", not "${choice}".`);
   if (!(KIND in PACKAGED_NODE.checksums)) {
     process.stderr.write(`Patina has no packages for ${KIND}, so this run uses your Node.js ${process.version}.\n`);
     return OWN;
   }
   try {
-    const bin = join(fetchNode(PACKAGED_NODE.version, KIND), "bin");
+    const bin = join(fetchNode(PACKAGED_NODE.version), "bin");
     run(join(bin, "node"), ["--version"]); // It needs glibc.
     return bin;
   } catch (cause) {
-    const remedy = "To use your own Node.js instead, set PATINA_TEST_NODE=own.";
+    const remedy = `To download it again, delete ${out}/node-*. To use your own Node.js, set PATINA_TEST_NODE=own.`;
     throw new Error(`Cannot use the packaged Node.js ${PACKAGED_NODE.version}: ${cause.message.trim()}\n${remedy}`, {
       cause,
     });

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
 const FETCH_CHANGED_FILE = `import { writeFileSync } from "node:fs";
-import { fetchNode, PACKAGED_NODE } from "./ops/dev/release/nodes.mjs";
-const kind = process.arch === "x64" ? "linux-arm64" : "linux-x64";
-writeFileSync("release/node-" + PACKAGED_NODE.version + "-" + kind + ".download", "another file");
-fetchNode(PACKAGED_NODE.version, kind);`;
+import { PACKAGED_NODE, pinnedNode } from "./ops/dev/release/nodes.mjs";
+const arch = process.arch === "x64" ? "arm64" : "x64";
+writeFileSync("release/node-" + PACKAGED_NODE.version + "-linux-" + arch + ".download", "another file");
+pinnedNode(arch, "release/unpacked");`;
 
 test("a download with another checksum is not unpacked", () => {
   const cwd = mkdtempSync(join(tmpdir(), "patina-nodes-"));

@@ -83,7 +83,7 @@ function buildIn(dir: string, commit: string): void {
     execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
     cpSync(join(CHECKOUT, LEGACY_SQLITE), join(dir, EARLY_SQLITE));
   }
-  // Only the later releases know `--quick`, with which they accept either build of SQLite.
+  // With `--quick`, a release accepts either build of SQLite. `legacyNode` has already compiled the full one.
   const flags = isLegacy(commit) ? [] : ["--quick"];
   execFileSync(nodeOf(dir), ["ops/dev/ready.mjs", ...(isEarly ? [] : ["run", ...flags])], inDir);
 }

@@ -5,6 +5,7 @@ import { defaultApiLimits, defaultBodyBudget, defaultServerLimits, JSON_DEPTH_MA
 import { APP_CHARS_MAX } from "@patina/base";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
 import { agentConfigSchema } from "@patina/daemon";
+import { HOST_PROBES } from "@patina/endpoints";
 import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
@@ -31,6 +32,7 @@ function longest(isAccepted: (name: string) => boolean): number {
 /** By the first cell of its row. */
 const LIMITS = {
   "Members per cluster, including dead ones": count(defaultMembershipConfig.membersMax),
+  "Unreachable hosts that an agent without a majority asks at their HTTP port": count(HOST_PROBES.hostsMax),
   "Indexed apps per region": count(defaultSummaryConfig.appsMax),
   "Apps waiting for room in a full index": count(defaultSummaryConfig.overflowMax),
   "Rows per round of an index audit, approximately": count(defaultPublisherConfig.rowsPerRound),

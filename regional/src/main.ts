@@ -13,6 +13,7 @@ import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
 import { appClasses } from "./machines/app-list.js";
 import { AppReader } from "./machines/app-reader.js";
+import { askHostsOverHttp } from "./machines/ask-host.js";
 import { openDownNodesFile } from "./machines/silent-nodes.js";
 import { assertNamesFree } from "./placement/taken-names.js";
 import { openWorkerView, type WorkerView } from "./placement/worker-view.js";
@@ -94,6 +95,7 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
   const workerTracking = new WorkerTracking(daemon, {
     addressColumn: config.endpoints.address_column,
     routerReports: peerFinder,
+    askHost: askHostsOverHttp(daemon),
     savedDownNodes: openDownNodesFile(daemon),
   });
   return { peerFinder, publisher, workerTracking };

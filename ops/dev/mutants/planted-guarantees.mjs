@@ -122,7 +122,7 @@ export const PLANTED_GUARANTEES = [
   },
   {
     name: "demotion: one machine gets the load of four",
-    file: "packages/endpoints/src/judge.ts",
+    file: "packages/endpoints/src/demotion.ts",
     from: "CONFIRMED_SHARE_MIN = 1 / 2",
     to: "CONFIRMED_SHARE_MIN = 1 / 4",
     test: "packages/placement/src/demotion.test.ts",

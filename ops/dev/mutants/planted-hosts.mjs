@@ -43,19 +43,47 @@ export const PLANTED_DEMOTIONS = [
   },
 ].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.sized.cpu.slow.test.ts" }));
 
+export const PLANTED_FAILOVERS = [
+  {
+    name: "failover: only a direct datagram revives a member",
+    file: "packages/membership/src/receiver.ts",
+    from: "if (verifiedReturn !== undefined) memberStates.acceptReturn(verifiedReturn, now);",
+    to: "",
+    complaint: /a running host stays hidden after its pause/,
+  },
+  {
+    name: "failover: a verdict from an isolation counts without a second check",
+    file: "packages/endpoints/src/region-reach.ts",
+    from: "RECHECK_MS = 5000;",
+    to: "RECHECK_MS = 0;",
+  },
+  {
+    name: "failover: the failed probes of one isolation slow the next",
+    file: "packages/membership/src/probe.ts",
+    from: "this.#health.forgetFailures();",
+    to: "",
+  },
+  {
+    name: "failover: suspicions take more than the room that is left",
+    file: CONFIRMATION,
+    from: "reported.size < countMax && ",
+    to: "",
+  },
+].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/failover.sized.cpu.slow.test.ts" }));
+
 export const PLANTED_HOSTS = [
   {
     name: "hosts: a minority hides hosts that the routers hear",
     file: "packages/endpoints/src/worker-health.ts",
-    from: " || isSeenOnlyByRouters(host, this.#roll)",
+    from: " || isSeenOnlyByRouters(host, this.reach.roll)",
     to: "",
     complaint: /served: /,
   },
   {
     name: "hosts: a minority keeps dead machines passing",
     file: "packages/endpoints/src/worker-health.ts",
-    from: "return this.#roll?.isWhole === true &&",
-    to: "return this.#roll === null &&",
+    from: "return this.reach.roll?.isWhole === true &&",
+    to: "return this.reach.roll === null &&",
     complaint: /dead: /,
   },
   {

@@ -10,7 +10,7 @@ import { PLANTED_EVENTS } from "./planted-events.mjs";
 import { PLANTED_ADMISSION } from "./planted-admission.mjs";
 import { PLANTED_CLOCKS } from "./planted-clocks.mjs";
 import { PLANTED_GUARANTEES } from "./planted-guarantees.mjs";
-import { PLANTED_DEMOTIONS, PLANTED_HOSTS } from "./planted-hosts.mjs";
+import { PLANTED_DEMOTIONS, PLANTED_FAILOVERS, PLANTED_HOSTS } from "./planted-hosts.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
 import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
@@ -37,6 +37,7 @@ export const PLANTED = [
   ...PLANTED_WORKERS,
   ...PLANTED_HOSTS,
   ...PLANTED_DEMOTIONS,
+  ...PLANTED_FAILOVERS,
   ...PLANTED_EVENTS,
   ...PLANTED_ADMISSION,
   ...PLANTED_CERTIFICATES,

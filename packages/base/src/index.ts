@@ -81,4 +81,11 @@ export { durationMs } from "./duration.js";
 export { type ParsedTime, readTime, TIME_FORMS } from "./read-time.js";
 export { type ClockFault, type ClockReport, TrustedClock, safeWallMsOf } from "./trusted-clock.js";
 export { coordinatorAmong, coordinatorOf, isMajority, isMinority, isUpFor, type MemberState } from "./liveness.js";
-export { CURRENT_REPLICA, type ObstacleTo, type ReplicaState, replicaStateOf, signalsOf } from "./replica-state.js";
+export {
+  CURRENT_REPLICA,
+  type ObstacleTo,
+  type ReachSignals,
+  type ReplicaState,
+  replicaStateOf,
+  signalsOf,
+} from "./replica-state.js";

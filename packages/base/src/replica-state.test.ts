@@ -52,6 +52,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "accept-writes": () => true,
   "accept-rows": () => true,
   "expire-leases": () => true,
+  "act-on-probes": () => true,
   "replace-old-lists": () => true,
   "list-apps": (it) => it.synced || it.full,
   "report-empty": (it) => it.synced,
@@ -115,9 +116,9 @@ test("the questions of a lookup never go through the members, even during a faul
 test.each([
   [
     "isAwaitingTurn",
-    "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases",
+    "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases act-on-probes",
   ],
-  ["isSettling", "list-apps report-empty publish coordinate sign back-up"],
+  ["isSettling", "list-apps report-empty publish coordinate sign back-up act-on-probes"],
   ["isAwaitingPeers", "accept-rows expire-leases"],
   ["isUnrepaired", "replace-old-lists"],
 ])("during a restore, %s forbids exactly: %s", (signal, forbidden) => {

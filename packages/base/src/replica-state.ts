@@ -102,6 +102,8 @@ export const FORBIDDEN_WHILE = {
   "accept-rows": ["awaiting-turn", "awaiting-peers"],
   /** Let leases expire. A registrar stops renewing while its writes are refused. */
   "expire-leases": ["awaiting-turn", "awaiting-peers"],
+  /** Move traffic because a peer is suspected, or by a probe of its API port. Peers restart during a restore. */
+  "act-on-probes": ["awaiting-turn", "settling"],
   /** Replace the lists that workers and routers have kept from the old generation. */
   "replace-old-lists": ["unrepaired"],
 } as const satisfies Record<string, readonly Condition[]>;
@@ -132,6 +134,9 @@ export function replicaStateOf(signals: ReplicaSignals): ReplicaState {
   };
 }
 
+/** The signals that only a worker measures, because only it tracks the hosts of its region. */
+export type ReachSignals = Required<Pick<SignalSources, "isInMinority" | "unverifiedSinceMs">>;
+
 /** The components of an agent that measure the signals. */
 interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
   readonly nodeId: NodeId;
@@ -148,6 +153,8 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
     members(): readonly { readonly nodeId: NodeId; readonly state: MemberState }[];
     reachable(): readonly NodeId[];
   };
+  /** Set after an isolation, while the agent still takes some peers for dead without having checked them again. */
+  readonly unverifiedSinceMs?: () => number | undefined;
   readonly database: { readonly refusesWrites: boolean; readonly isComplete: boolean };
   readonly turns?: {
     readonly isAwaitingTurn: boolean;
@@ -160,7 +167,8 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
   };
 }
 
-export function signalsOf({ nodeId, agent, database, isInMinority, turns }: SignalSources): ReplicaSignals {
+export function signalsOf(sources: SignalSources): ReplicaSignals {
+  const { nodeId, agent, database, isInMinority, unverifiedSinceMs, turns } = sources;
   const measured = turns ?? agent;
   // The first agent to switch has no peer to catch up with, and the next one must not wait for it to find that out.
   const hasRestoredData = (): boolean => turns?.hasSwitched === true && !agent.isJoining && !agent.supersededBy;
@@ -168,7 +176,7 @@ export function signalsOf({ nodeId, agent, database, isInMinority, turns }: Sign
     hasSynced: () => agent.hasSynced || hasRestoredData(),
     isJoining: () => agent.isJoining,
     isSuperseded: () => agent.supersededBy !== undefined,
-    staleSinceMs: () => turns?.settlingSinceMs ?? measured.freshness.staleSinceMs,
+    staleSinceMs: () => turns?.settlingSinceMs ?? measured.freshness.staleSinceMs ?? unverifiedSinceMs?.(),
     isStuck: () => measured.freshness.isStuck,
     hasLateMembers: () => measured.freshness.late.size > 0,
     isUneven: () => measured.freshness.isUneven,

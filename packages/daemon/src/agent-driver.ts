@@ -11,7 +11,15 @@
  * The rest of the daemon reaches these components through the driver.
  */
 import { Agent, type AgentEvent, type Effect } from "@patina/replication";
-import { type AppError, must, type ReplicaState, replicaStateOf, Rng, signalsOf } from "@patina/base";
+import {
+  type AppError,
+  must,
+  type ReachSignals,
+  type ReplicaState,
+  replicaStateOf,
+  Rng,
+  signalsOf,
+} from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Security } from "@patina/security";
@@ -41,8 +49,8 @@ export class AgentDriver {
   readonly database: ReplicatedDatabase;
   readonly replica: ReplicaState;
   readonly turns: RestoreTurns;
-  /** The one signal of `replica` that a tier measures. */
-  isInMinority = (): boolean => false;
+  /** The signals of `replica` that a tier measures. */
+  reach: ReachSignals = { isInMinority: () => false, unverifiedSinceMs: () => undefined };
   /** Repairs and housekeeping, which change the database without a step. */
   readonly upkeep: DatabaseUpkeep;
   /** True if the database had never caught up with any member when this process started. */
@@ -91,9 +99,12 @@ export class AgentDriver {
       rng: new Rng(newSeed()),
     });
     const { nodeId } = dataDir.identity;
-    const isInMinority = (): boolean => this.isInMinority();
+    const reach: ReachSignals = {
+      isInMinority: () => this.reach.isInMinority(),
+      unverifiedSinceMs: () => this.reach.unverifiedSinceMs(),
+    };
     this.turns = new RestoreTurns({ agent: this.#agent, database, dataDir, emit: (event) => this.#emit(event) });
-    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.#agent, database, isInMinority, turns: this.turns }));
+    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.#agent, database, ...reach, turns: this.turns }));
     this.#steps = new StepRunner({
       agent: this.#agent,
       blackBox,
@@ -244,6 +255,10 @@ export class AgentDriver {
   /** Asks the membership protocol to contact an address at which a member may be listening. */
   contactAddress(address: string): void {
     this.#membership?.tell({ kind: "call", address });
+  }
+
+  recheckMembers(nodes: readonly string[]): void {
+    this.#membership?.tell({ kind: "recheck", nodes });
   }
 
   /**

@@ -7,7 +7,7 @@
  * other methods only forward a call to one of the daemon's components.
  */
 import type { AgentPort, ExtraHandlers } from "@patina/api";
-import type { Now, ReplicaState, Write, WriteOutcome } from "@patina/base";
+import type { Now, ReachSignals, ReplicaState, Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import type { FindingName } from "@patina/health";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
@@ -49,8 +49,8 @@ export class Daemon {
   readonly liveQueries: LiveQueriesHost;
   /** Members that were dead when this agent last ran. */
   readonly deadAtLastStop: ReadonlySet<string>;
-  /** The API URLs of all members that this agent knew when it last ran. */
-  readonly apisAtLastStop: readonly string[];
+  /** The API URLs of all members that this agent knew when it last ran, by node id. */
+  readonly apisAtLastStop: ReadonlyMap<string, string>;
   /** Runs gossip and replication. `#replication.agent` is the replication state machine, not `this.agent`. */
   readonly #replication: AgentDriver;
   readonly #dataDir: DataDir;
@@ -74,7 +74,7 @@ export class Daemon {
     this.#replication = parts.driver;
     this.#dataDir = parts.dataDir;
     const remembered = parts.dataDir.rememberedPeers();
-    this.apisAtLastStop = remembered.map(({ meta }) => meta.api);
+    this.apisAtLastStop = new Map(remembered.map(({ nodeId, meta }) => [nodeId, meta.api]));
     const dead = remembered.filter(({ state }) => state === "dead");
     this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;
@@ -133,6 +133,11 @@ export class Daemon {
   /** During a restore, the peers that are taking turns count as alive. */
   members(): ReturnType<AgentDriver["members"]> {
     return this.#replication.turns.members();
+  }
+
+  /** Probes suspected or dead members again. Each one either comes alive, or is reported in a `silence` event. */
+  recheckMembers(nodes: readonly string[]): void {
+    this.#replication.recheckMembers(nodes);
   }
 
   /** The controls for joining the cluster. A tier uses them when an outside source, such as a router, names members. */
@@ -200,9 +205,9 @@ export class Daemon {
     this.#tierUnreadyReasons = reasons;
   }
 
-  /** Sets how `replica` learns that this agent reaches less than half of its cluster. */
-  watchMinority(isInMinority: () => boolean): void {
-    this.#replication.isInMinority = isInMinority;
+  /** Sets how `replica` learns how much of its cluster this agent reaches. */
+  watchReach(signals: ReachSignals): void {
+    this.#replication.reach = signals;
   }
 
   /** Runs a query in a separate process, so that the query does not block the main thread. */

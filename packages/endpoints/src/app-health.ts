@@ -33,12 +33,12 @@ export function failingWorkersOf(machines: readonly ListedMachine[]): string[] {
 }
 
 /** Returns undefined for a machine that is not counted. */
-function categoryOf({ isStarted, check, reason }: ListedMachine): keyof AppHealth | undefined {
+function categoryOf({ isStarted, check, reason, isSuspected }: ListedMachine): keyof AppHealth | undefined {
   // A failed check also clears `isStarted`, so only the check tells a failing machine from a stopped one.
   const isStopped = !isStarted && !isFailing(check);
   if (isStopped) return undefined;
 
-  if (reason === undefined) return isStarted ? "passing" : "failing";
+  if (reason === undefined || isSuspected === true) return isStarted ? "passing" : "failing";
   const isWorkerOrRegistrarUnreachable = canFailOpen(reason);
   if (isWorkerOrRegistrarUnreachable || reason === "unconfirmed") return "silent";
   return undefined; // For example, the worker is drained.

@@ -1,9 +1,11 @@
 /**
- * A worker can be running while its changes fail to reach this agent, so that our rows may list machines which have
- * stopped. Such a worker is _unconfirmed_, and endpoint lists prefer the machines of other workers in its region.
+ * A worker may have failed seconds before it is declared dead, or be running while its changes fail to reach this
+ * agent. Either way, our rows may list machines which have stopped. Such a worker is _unconfirmed_, and endpoint lists
+ * prefer the machines of other workers in its region.
  *
- * This file finds those workers. The result is not stored. There are three causes:
+ * This file finds those workers. The result is not stored. There are four causes:
  *
+ * - `suspected`: gossip suspects the peer, and a second member has confirmed its silence. This ends when it responds.
  * - `late`: the peer's changes have been overdue for 5 s, and lag by over 8 s. This ends when the lag is below 3 s.
  * - `returning`: the peer was declared dead. This ends when its changes up to its return have arrived. If it has
  *   restarted, they must include the state of its leases, because a reboot expires them.
@@ -24,6 +26,8 @@ export interface Peer {
   readonly boot: number;
   /** The peer's latest changes are overdue at this agent. The cause `late` also needs a large and lasting lag. */
   readonly isLate: boolean;
+  /** Since when the silence of this suspected peer has been confirmed. */
+  readonly silentSinceMs?: number | undefined;
 }
 
 /** The state of the agent that evaluates its peers. */
@@ -41,7 +45,7 @@ interface Observer {
 
 /**
  * If a larger share of the running workers is unconfirmed, none is reported. The fault is then probably at this agent,
- * or too widespread to route around.
+ * or too widespread to route around. Suspected workers never cause that: they only fill the room that is left.
  */
 const UNCONFIRMED_SHARE_MAX = 1 / 3;
 
@@ -79,8 +83,11 @@ export class UnconfirmedWorkerDetector {
     // Several agents can have the same worker name, and one confirmed agent is enough.
     for (const worker of confirmed) unconfirmed.delete(worker);
     const runningCount = unconfirmed.size + confirmed.size;
-    const isTooMany = unconfirmed.size > runningCount * UNCONFIRMED_SHARE_MAX;
-    return isTooMany ? new Map<string, Unconfirmed>() : unconfirmed;
+    const countMax = Math.floor(runningCount * UNCONFIRMED_SHARE_MAX);
+    const reported = unconfirmed.size > countMax ? new Map<string, Unconfirmed>() : unconfirmed;
+    for (const worker of suspectedWorkers(peers, observer.worker))
+      if (reported.size < countMax && !reported.has(worker)) reported.set(worker, "suspected");
+    return reported;
   }
 
   /**
@@ -114,6 +121,16 @@ export class UnconfirmedWorkerDetector {
     else this.#troubles.set(node, trouble);
     return cause;
   }
+}
+
+/** The workers whose running agents are all silent. The earliest come first, so that they keep their places. */
+function suspectedWorkers(peers: readonly Peer[], ownWorker: string): string[] {
+  const silent = peers.filter(({ state, silentSinceMs }) => state === "suspect" && silentSinceMs !== undefined);
+  if (silent.length === 0) return [];
+  const others = peers.filter((it) => isUpFor("presence", it.state) && !silent.includes(it));
+  const responding = new Set([ownWorker, ...others.map(({ worker }) => worker)]);
+  silent.sort((a, b) => (a.silentSinceMs ?? 0) - (b.silentSinceMs ?? 0));
+  return silent.map(({ worker }) => worker).filter((worker) => !responding.has(worker));
 }
 
 /**

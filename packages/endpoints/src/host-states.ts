@@ -76,7 +76,7 @@ export const HOST_STATES = {
   awaited:       { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
   /** The agent has just stopped cleanly, as in every restart and upgrade, or its host is moving to another region. */
   restarting:    { traffic: "yes",         writes: true,  votes: "no",             holdsName: true,  isMissed: false },
-  /** The host is unreachable, but the observing agent may itself be isolated. */
+  /** Gossip does not reach the host, but the observing agent lacks a majority, and the host may be running. */
   doubted:       { traffic: "yes",         writes: true,  votes: "yes",            holdsName: false, isMissed: false },
   /** The host is unreachable. */
   silent:        { traffic: "last-resort", writes: true,  votes: "until-departed", holdsName: false, isMissed: true },
@@ -120,9 +120,8 @@ export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): Agen
   return wasDead === true ? "dead" : undefined;
 }
 
-/** The host's final state. `presences` must include the agent itself, and the older hosts with its worker name. */
-export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presence>): HostState {
-  const presence = presences.get(agent.node) ?? "gone";
+/** The host's final state. `presences` must include the older hosts with its worker name. */
+export function stateOf({ agent, presence }: ObservedHost, presences: ReadonlyMap<string, Presence>): HostState {
   if (agent.isRemoved === true) return "removed";
   if (presence !== "up") return presence;
   // A reachable host waits until its name is recorded, and no older host holds that name.

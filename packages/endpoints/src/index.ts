@@ -49,7 +49,9 @@ export {
   type PastMachines,
 } from "./history.js";
 export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
-export { demotedRows, hasUnconfirmed, type ListedMachine, listMachines } from "./judge.js";
+export { type ClientFilter, hasUnconfirmed } from "./demotion.js";
+export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.js";
+export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
 export {
   FAILING_TAG,
   hasFailingTag,
@@ -106,7 +108,7 @@ export { type Down, type Outage, type OutageObservation, OutageRateLimit, outage
 export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
 export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./router-rolls.js";
-export { explainIfUnhealthy, healthOfRow, rowOutOfServiceReason, WORKER_COLUMN } from "./row-health.js";
+export { assessRow, explainIfUnhealthy, healthOfRow, rowOutOfServiceReason, WORKER_COLUMN } from "./row-health.js";
 export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.js";
 export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";
 export { truncateMachines } from "./truncate.js";

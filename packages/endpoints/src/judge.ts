@@ -4,17 +4,17 @@
  *
  * 1. evaluates each machine by itself: its address, its state, and the health of its worker and registrar;
  * 2. marks the machines of unreachable regions as `critical`, if a better region can take their traffic;
- * 3. does the same for unconfirmed workers, whose latest changes may be missing, if other workers can replace them;
+ * 3. does the same for unconfirmed workers, which may have failed or sent late changes, if other workers can replace them;
  * 4. chooses the machines that get traffic.
  *
  * Ordering and filtering for a particular client happen later.
  */
-import { isIpv4, isIpv6 } from "./address.js";
+import { type ClientFilter, findDemoted, hasUnconfirmed, SUSPECTED } from "./demotion.js";
 import { addressOf, type EndpointRules, isStartedRow } from "./endpoint-rules.js";
 import type { EndpointBase } from "./fields.js";
-import { type MachineRow, weightOf } from "./labels.js";
+import type { MachineRow } from "./labels.js";
 import { type LocatedMachine, locateMachines } from "./machine-locations.js";
-import { canFailOpen, failedCheckOutput, type OutOfService, type Reason } from "./out.js";
+import { canFailOpen, failedCheckOutput, isMerelyUnreached, type OutOfService, type Reason } from "./out.js";
 import type { RegionMachines } from "./region-machines.js";
 import { assessRow } from "./row-health.js";
 
@@ -28,6 +28,8 @@ export interface ListedMachine extends EndpointBase {
   readonly reason?: Reason;
   /** The output of the failed check for which the registrar has stopped the machine. */
   readonly check?: string;
+  /** The machine is `unconfirmed` only because its worker is suspected, which no report treats as a failure. */
+  readonly isSuspected?: true;
 }
 
 /** A machine between the steps. */
@@ -38,6 +40,7 @@ interface EvaluatedMachine {
   /** Why its worker, registrar or region makes the machine `critical`. Undefined if nothing is wrong with them. */
   readonly reason: Reason | undefined;
   readonly check: string | undefined;
+  readonly isSuspected?: true;
 }
 
 /** Regions that became unreachable within this time of each other are equally likely to be running. */
@@ -49,28 +52,20 @@ const LOST_TOGETHER_MS = 10_000;
 const NOT_SILENT = -Infinity;
 
 /**
- * Confirmed machines take over from unconfirmed ones only if they already have this share of the weight. Replication
- * lag alone can therefore at most double a machine's load.
- */
-const CONFIRMED_SHARE_MIN = 1 / 2;
-/** A returning worker had no traffic while it was dead, so keeping it out adds no load, and its machines may be gone. */
-const SHARE_BESIDE_RETURNING_MIN = 1 / 4;
-
-/**
- * Evaluates every machine that has an address, including those that get no traffic. `isAccepted` says which rows the
- * caller will keep, because step 3 must not count on replacements that the caller then filters out.
+ * Evaluates every machine that has an address, including those that get no traffic. `filter` removes no machine, and
+ * matters only in step 3.
  */
 export function listMachines(
   regions: readonly RegionMachines[],
   rules: EndpointRules,
   onlyRegions?: string | readonly string[],
-  isAccepted: (row: MachineRow) => boolean = () => true,
+  filter: ClientFilter = () => true,
 ): ListedMachine[] {
   const evaluated = evaluateMachines(regions, rules, onlyRegions);
-  const machines = demoteUnconfirmed(markLostRegions(evaluated, regions), regions, isAccepted);
-  const used = new Set(chooseForTraffic(machines));
+  const machines = demoteUnconfirmed(markLostRegions(evaluated, regions), regions, filter);
+  const used = new Set([...chooseForTraffic(machines), ...keptForTheirRegion(machines, regions)]);
   return machines.map((machine) => {
-    const { endpoint, row, isStarted, reason, check } = machine;
+    const { endpoint, row, isStarted, reason, check, isSuspected } = machine;
     // Node 20 takes several times as long for an object that begins with a spread, and this runs for each machine of
     // each response.
     return {
@@ -80,6 +75,7 @@ export function listMachines(
       ...endpoint,
       ...(reason && { reason }),
       ...(check !== undefined && { check }),
+      ...(isSuspected && { isSuspected }),
     };
   });
 }
@@ -153,56 +149,19 @@ function couldTakeTraffic({ isStarted, reason }: EvaluatedMachine): boolean {
   return reason === undefined || canFailOpen(reason);
 }
 
-/**
- * Marks the machines of unconfirmed workers as `critical`, if enough machines on confirmed workers can replace them.
- *
- * For example, of three equal machines in `iad`, one is on an unconfirmed worker. It is demoted, and the other two get
- * its traffic. Replacements always come from the same region, so demotion never empties a list or moves traffic to
- * another region.
- */
+/** Marks the machines of unconfirmed workers as `critical`, if other machines can replace them. */
 function demoteUnconfirmed(
   machines: EvaluatedMachine[],
   regions: readonly RegionMachines[],
-  isAccepted: (row: MachineRow) => boolean,
+  filter: ClientFilter,
 ): EvaluatedMachine[] {
   if (!hasUnconfirmed(regions)) return machines;
-  const unconfirmedByRegion = new Map(regions.map(({ region, out }) => [region, out?.unconfirmed ?? {}]));
-  const isUnconfirmed = ({ endpoint: { region, worker } }: EvaluatedMachine): boolean =>
-    worker !== undefined && Object.hasOwn(unconfirmedByRegion.get(region) ?? {}, worker);
-
-  const weightsByGroup = new Map<string, { confirmed: number; total: number }>();
-  for (const machine of machines) {
-    if (!isHealthy(machine) || !isAccepted(machine.row)) continue;
-    const group = replacementGroup(machine);
-    const weights = weightsByGroup.get(group) ?? { confirmed: 0, total: 0 };
-    const weight = weightOf(machine.row);
-    weights.total += weight;
-    if (!isUnconfirmed(machine)) weights.confirmed += weight;
-    weightsByGroup.set(group, weights);
-  }
-
+  const causes = findDemoted(machines.filter(isHealthy), regions, filter);
   return machines.map((machine) => {
-    if (!isHealthy(machine) || !isUnconfirmed(machine)) return machine;
-    const weights = weightsByGroup.get(replacementGroup(machine));
-    const { region, worker = "" } = machine.endpoint;
-    const isReturning = unconfirmedByRegion.get(region)?.[worker] === "returning";
-    const shareMin = isReturning ? SHARE_BESIDE_RETURNING_MIN : CONFIRMED_SHARE_MIN;
-    const isReplaceable = weights !== undefined && weights.confirmed >= weights.total * shareMin;
-    return isReplaceable ? asCritical(machine, "unconfirmed") : machine;
+    const cause = causes.get(machine);
+    if (cause === undefined) return machine;
+    return asCritical(cause === SUSPECTED ? { ...machine, isSuspected: true } : machine, "unconfirmed");
   });
-}
-
-/** Whether any region reports unconfirmed workers. Only then does a machine's health depend on `isAccepted`. */
-export function hasUnconfirmed(regions: readonly Pick<RegionMachines, "out">[]): boolean {
-  return regions.some(({ out }) => out?.unconfirmed !== undefined);
-}
-
-/**
- * Returns a key that is equal for machines that can replace each other. DNS and xDS can use only some kinds of address,
- * so a replacement must have the same kind: IPv4, IPv6 or a host name, and with or without a port.
- */
-function replacementGroup({ endpoint: { region, host, port } }: EvaluatedMachine): string {
-  return `${region} ${isIpv4(host)} ${isIpv6(host)} ${port === undefined}`;
 }
 
 /**
@@ -214,6 +173,22 @@ function chooseForTraffic(machines: readonly EvaluatedMachine[]): readonly Evalu
   if (healthy.length > 0) return healthy;
   const started = machines.filter(({ isStarted }) => isStarted);
   return started.filter(({ reason }) => canFailOpen(reason) || reason === "region-lost");
+}
+
+/**
+ * One agent's failure to reach a worker must not send traffic to another region. A region without a healthy machine
+ * therefore fails open to such workers, even if other regions have healthy machines.
+ */
+function keptForTheirRegion(
+  machines: readonly EvaluatedMachine[],
+  regions: readonly RegionMachines[],
+): EvaluatedMachine[] {
+  return regions.flatMap(({ region, out, contact }) => {
+    if (out?.unreached === undefined || contact === "lost") return [];
+    const started = machines.filter(({ endpoint, isStarted }) => isStarted && endpoint.region === region);
+    if (started.some(isHealthy)) return [];
+    return started.filter(({ endpoint, reason }) => isMerelyUnreached(endpoint.worker, reason, out));
+  });
 }
 
 /** Unlike `endpoint.health`, which reflects only `reason`, this also requires the machine to be started. */

@@ -10,10 +10,11 @@ import { hasFailingTag, type MachineRow } from "./labels.js";
 /** A reason that keeps all of a worker's machines out of endpoint lists, even if the app has no other machines. */
 export type Exclusion = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
 
-/** Why an agent cannot be sure that it has a running worker's current rows. */
-export type Unconfirmed = "late" | "returning" | "flapping";
+/** Why an agent cannot be sure that a worker is running, or that it has the worker's current rows. */
+export type Unconfirmed = "suspected" | "late" | "returning" | "flapping";
 
 export const UNCONFIRMED_TEXTS: Readonly<Record<Unconfirmed, string>> = {
+  suspected: "it has just stopped responding",
   late: "its changes are not arriving",
   returning: "it was declared dead, and its changes have not arrived since",
   flapping: "its connection keeps dropping",
@@ -43,6 +44,16 @@ export interface OutOfService {
    * region's other machines that the caller accepts.
    */
   readonly unconfirmed?: Readonly<Record<string, string>>;
+  /**
+   * The workers that are unconfirmed with the cause `suspected`. They have their own field, because an agent of 0.6.0
+   * would demote them without the guards of that cause.
+   */
+  readonly suspected?: readonly string[];
+  /**
+   * Workers that count as down only because the reporting agent, which lacks a majority, reaches them on no port. Their
+   * traffic moves only within the region.
+   */
+  readonly unreached?: readonly string[];
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;
 }
@@ -113,6 +124,15 @@ function isLeaseOf(worker: string | undefined, prefix: string): boolean {
  */
 export function canFailOpen(reason: Reason | undefined): boolean {
   return reason === "worker-down" || reason === "registrar-down";
+}
+
+/** Whether nothing is wrong with a machine, except that its worker is among the `unreached` ones. */
+export function isMerelyUnreached(
+  worker: string | undefined,
+  reason: Reason | undefined,
+  out: OutOfService | undefined,
+): boolean {
+  return reason === "worker-down" && worker !== undefined && out?.unreached?.includes(worker) === true;
 }
 
 /**

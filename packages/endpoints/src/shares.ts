@@ -8,7 +8,7 @@
  * 60%.
  */
 import type { ListedMachine } from "./judge.js";
-import { canFailOpen, isFailing, type OutOfService } from "./out.js";
+import { canFailOpen, isFailing, isMerelyUnreached, type OutOfService } from "./out.js";
 import type { Contact } from "./region-machines.js";
 
 /** A region as one client sees it. */
@@ -61,7 +61,7 @@ export interface RegionShare {
 interface CurrentCapacity {
   readonly healthy: number;
   /**
-   * The number of healthy and unconfirmed machines. An unconfirmed machine gets no traffic. It still counts, because a
+   * Also counts the machines that are avoided on a guess, because their worker is unconfirmed or merely unreached. A
    * lower count could send traffic to other regions although nothing has failed.
    */
   readonly capacity: number;
@@ -98,7 +98,7 @@ export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): Re
 }
 
 function countRegion(region: SteeredRegion, spills: boolean): CountedRegion {
-  const { healthy, capacity, lastResortCapacity } = currentCapacity(region.machines);
+  const { healthy, capacity, lastResortCapacity } = currentCapacity(region);
   return {
     name: region.region,
     healthy,
@@ -122,16 +122,18 @@ function whyUnused({ contact, isUnheard }: SteeredRegion, capacity: number): Sha
   return isUnheard ? "unheard" : "not-needed";
 }
 
-function currentCapacity(machines: readonly ListedMachine[]): CurrentCapacity {
-  // Unconfirmed machines count only while the region has another machine that can take their traffic.
+function currentCapacity({ machines, out }: SteeredRegion): CurrentCapacity {
+  // Avoided machines count only while the region has a machine that can take their traffic.
   if (!machines.some(({ isUsed }) => isUsed)) return { healthy: 0, capacity: 0, lastResortCapacity: 0 };
 
   const healthyMachines = machines.filter(isHealthy);
-  const unconfirmed = machines.filter(isUnconfirmed);
+  const avoided = machines.filter(
+    (it) => isUnconfirmed(it) || (it.isStarted && isMerelyUnreached(it.worker, it.reason, out)),
+  );
   const healthy = countAddresses(healthyMachines);
   return {
     healthy,
-    capacity: unconfirmed.length === 0 ? healthy : countAddresses([...healthyMachines, ...unconfirmed]),
+    capacity: avoided.length === 0 ? healthy : countAddresses([...healthyMachines, ...avoided]),
     lastResortCapacity: machines.filter((machine) => machine.isUsed || isUnconfirmed(machine)).length,
   };
 }
@@ -189,7 +191,7 @@ function assignSeats(regions: readonly CountedRegion[]): Map<CountedRegion, Seat
   if (nearest === undefined) return failOpen(regions);
 
   const seatsByRegion = new Map<CountedRegion, Seats>();
-  seatsByRegion.set(nearest, { seats: nearest.capacity, reason: "nearest" });
+  seatsByRegion.set(nearest, { seats: nearest.capacity, reason: nearest.healthy > 0 ? "nearest" : "last-resort" });
   let totalSeats = nearest.capacity;
   const { normalSize, reason } = estimateDemand(regions, nearest);
   for (const region of further) {

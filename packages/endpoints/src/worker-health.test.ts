@@ -1,7 +1,9 @@
 /** When the machines of a worker count as unreachable. */
 import { beforeEach, describe, expect, test } from "vitest";
+import type { ProbeVerdict } from "./host-probes.js";
 import type { AgentSeen } from "./host-states.js";
-import { WorkerHealth } from "./worker-health.js";
+import type { Roll } from "./router-rolls.js";
+import { type Witnesses, WorkerHealth } from "./worker-health.js";
 
 let health: WorkerHealth;
 beforeEach(() => (health = new WorkerHealth()));
@@ -62,7 +64,7 @@ test.each<[AgentSeen["state"][], string[]]>([
 
 test("an agent that a clone has displaced is cut off, and does not mark its only peer as down", () => {
   const agents = seen("alive", "dead").map((agent, i) => ({ ...agent, isContested: i === 0 }));
-  expect([downAt(0, agents), downAt(120_000, agents), health.minoritySinceMs]).toEqual([[], [], 0]);
+  expect([downAt(0, agents), downAt(120_000, agents), health.reach.minoritySinceMs]).toEqual([[], [], 0]);
 });
 
 test("evicted agents do not count as part of the region, and their workers are down", () => {
@@ -111,4 +113,62 @@ test("a former name is down, until another agent takes it", () => {
   expect(health.evaluate([...seen("alive"), former], 0).get("B")?.exclusion).toBe("renamed");
   expect(downAt(0, [...seen("alive", "alive"), former])).toEqual([]);
   expect(health.evaluate([...seen("alive", "dead"), former], 0).get("B")).toMatchObject({ exclusion: undefined });
+});
+
+describe("probes of the API port", () => {
+  const withVerdicts = (verdicts: Record<string, ProbeVerdict>, roll?: Roll): Witnesses => ({
+    probeVerdictOf: (node) => verdicts[node],
+    askRouters: () => roll,
+  });
+  const statesAt = (nowMs: number, agents: AgentSeen[], witnesses: Witnesses): unknown[] => {
+    health.evaluate(agents, nowMs, witnesses);
+    return agents.map(({ node }) => health.stateOf(node));
+  };
+
+  test("choose between doubted and silent in a minority, and cause no absence", () => {
+    const witnesses = withVerdicts({ b: "replies", c: "unanswered" });
+    expect(statesAt(0, seen("alive", "dead", "dead"), witnesses)).toEqual(["up", "doubted", "silent"]);
+    expect([health.absenceOf("c"), health.reach.minoritySinceMs]).toEqual([undefined, 0]);
+    expect(health.definitelyDownNodes).toEqual(["c"]);
+  });
+
+  test("keep the other half listed, without making this agent a minority", () => {
+    expect(statesAt(0, seen("alive", "dead"), withVerdicts({ b: "replies" }))).toEqual(["up", "doubted"]);
+    expect(health.reach.minoritySinceMs).toBeUndefined();
+    expect(statesAt(1, seen("alive", "dead"), withVerdicts({ b: "unanswered" }))).toEqual(["up", "silent"]);
+  });
+
+  test("are neither wanted nor heeded in a majority", () => {
+    const states = statesAt(0, seen("alive", "alive", "dead"), withVerdicts({ c: "replies" }));
+    expect([states, health.reach.hostsToProbe]).toEqual([["up", "up", "silent"], []]);
+  });
+
+  test("shorten no grace period, and declare no suspect dead", () => {
+    const witnesses = withVerdicts({ b: "unanswered", c: "unanswered", d: "unanswered" });
+    const states = statesAt(0, seen("alive", "suspect", undefined, "left"), witnesses);
+    expect(states).toEqual(["up", "up", "awaited", "restarting"]);
+  });
+
+  test("hide no host that is on a roll, and count as a guess only without a roll", () => {
+    const [agents, verdicts] = [seen("alive", "dead", "dead"), { b: "unanswered", c: "unanswered" } as const];
+    const withRoll = health.evaluate(agents, 0, withVerdicts(verdicts, { nodes: ["a", "b"], isWhole: false }));
+    expect([...withRoll]).toEqual([["C", { state: "dead", exclusion: undefined, isRecorded: false }]]);
+    expect(health.evaluate(agents, 1, withVerdicts(verdicts)).get("C")?.isMerelyUnreached).toBe(true);
+  });
+});
+
+describe("a verdict from an isolation", () => {
+  const regained = seen("alive", "alive", "dead");
+  beforeEach(() => void health.evaluate(seen("alive", "dead", "dead"), 0));
+
+  test("does not count until a peer has confirmed it", () => {
+    expect([downAt(1000, regained), health.reach.hostsToRecheck]).toEqual([[], ["c"]]);
+    expect(health.reach.unverifiedSinceMs).toBe(0);
+    health.reach.noteConfirmedSilence("c");
+    expect([downAt(1300, regained), health.reach.unverifiedSinceMs]).toEqual([["C dead"], undefined]);
+  });
+
+  test("counts after one suspicion period if no peer helps to check it", () => {
+    expect([downAt(1000, regained), downAt(5999, regained), downAt(6000, regained)]).toEqual([[], [], ["C dead"]]);
+  });
 });

@@ -3,12 +3,14 @@
  *
  * If one of 10 hosts becomes unreachable, it is `silent`, and its machines lose their traffic. If 7 do, this agent is
  * in a _minority_, and may itself be the isolated one. An unreachable host that may still be running is then only
- * `doubted`, and keeps its traffic. The routers' roll call helps to tell which hosts those are.
+ * `doubted`, and keeps its traffic. Two steps tell which hosts those are:
+ *
+ * 1. Gossip and the routers' roll call give a first verdict. Absences, and with them all removals, follow only this.
+ * 2. Without a majority, a probe of the host's API port may change `silent` to `doubted`, or the reverse.
  */
-import { isMinority, isUpFor } from "@patina/base";
+import type { ProbeVerdict } from "./host-probes.js";
 import {
   type AgentSeen,
-  countsTowardsMajority,
   HOST_STATES,
   HostContact,
   type HostState,
@@ -19,6 +21,7 @@ import {
   stateOf,
 } from "./host-states.js";
 import type { Exclusion } from "./out.js";
+import { isSeenOnlyByRouters, RegionReach } from "./region-reach.js";
 import { type Roll, ROLL_CALL } from "./router-rolls.js";
 
 /** Workers without a running agent. */
@@ -33,6 +36,15 @@ export interface Absence {
   readonly isRecorded: boolean;
   /** The agent is unreachable, and its departure was recorded over an hour ago. */
   readonly isLongGone?: true;
+  /** Only this agent's own probes say that the worker is down, and no router has confirmed that. */
+  readonly isMerelyUnreached?: true;
+}
+
+/** What an agent without a majority can consult. */
+export interface Witnesses {
+  /** Is called only while most hosts are unreachable. */
+  readonly askRouters?: () => Roll | undefined;
+  readonly probeVerdictOf?: (node: string) => ProbeVerdict | undefined;
 }
 
 export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
@@ -54,7 +66,9 @@ const LIKELIEST_FIRST: readonly Absence["exclusion"][] = [MERELY_UNREACHABLE, "l
 const LONG_GONE_MS = 3_600_000;
 
 export class WorkerHealth {
+  readonly reach = new RegionReach();
   readonly #contacts = new Map<string, HostContact>();
+  /** The presences after the first step. */
   readonly #presences = new Map<string, Presence>();
   readonly #states = new Map<string, HostState>();
   readonly #absences = new Map<string, NodeAbsence | undefined>();
@@ -63,8 +77,8 @@ export class WorkerHealth {
    * its region. It keeps sending traffic to the hosts that it cannot reach, but must still leave out iad-3.
    */
   readonly #definitelyDown: Set<string>;
-  #minoritySinceMs: number | undefined;
-  #roll: Roll | undefined;
+  /** The hosts that are silent only because they reply to no probe. */
+  #unanswering: ReadonlySet<string> = new Set();
   #mayChangeWithTime = false;
 
   /** `downInLastRun` is the list that this agent saved from `definitelyDownNodes` before its restart. */
@@ -75,42 +89,32 @@ export class WorkerHealth {
   /**
    * Updates the hosts' states, and returns the workers that are down. `agents` must include this agent and all others
    * that have not been evicted. If it includes an evicted agent, it must include all agents with that worker name.
-   *
-   * `askRouters` is called only while most hosts are unreachable.
    */
-  evaluate(
-    agents: readonly AgentSeen[],
-    nowMs: number,
-    askRouters: () => Roll | undefined = () => undefined,
-  ): WorkersDown {
+  evaluate(agents: readonly AgentSeen[], nowMs: number, witnesses: Witnesses = {}): WorkersDown {
+    const { askRouters = () => undefined, probeVerdictOf = () => undefined } = witnesses;
     // Give each new node a provisional state first, because `askRouters` may throw, or may call `this.stateOf`.
     for (const { node } of agents) if (!this.#states.has(node)) this.#states.set(node, "awaited");
     // Compute all presences before any final state. A replacement for `iad-3` is `waiting` while the old `iad-3` is
     // `up`, so one host's state can depend on another host's presence.
     const hosts = agents.map((agent) => this.#observe(agent, nowMs));
-    this.#updateIsolation(hosts, askRouters, nowMs);
+    this.reach.update(hosts, nowMs, askRouters, (node) => this.#states.get(node) === "doubted");
+    this.#mayChangeWithTime = this.reach.mayChangeWithTime;
     for (const host of hosts) this.#settlePresence(host, nowMs);
-    for (const host of hosts) {
-      const { agent } = host;
-      this.#states.set(agent.node, stateOf(agent, this.#presences));
-      this.#absences.set(agent.node, this.#currentAbsence(host, nowMs));
-    }
-    return findDownWorkers(hosts);
+    for (const host of hosts) this.#absences.set(host.agent.node, this.#currentAbsence(host, nowMs));
+    this.#applyProbes(hosts, probeVerdictOf);
+    for (const host of hosts) this.#states.set(host.agent.node, stateOf(host, this.#presences));
+    // If a router has responded, its roll call is a second witness.
+    return findDownWorkers(hosts, this.reach.roll === undefined ? this.#unanswering : new Set());
   }
 
   /** The agent saves this list for its next run. */
   get definitelyDownNodes(): readonly string[] {
-    return [...this.#definitelyDown];
+    return [...this.#definitelyDown, ...this.#unanswering];
   }
 
-  /** When this agent lost contact with most of its region. Undefined while it reaches at least half. */
-  get minoritySinceMs(): number | undefined {
-    return this.#minoritySinceMs;
-  }
-
-  /** Whether this agent is in such a minority, and a router is telling it which other agents are still running. */
+  /** Whether this agent is in a minority, and a router is telling it which other agents are still running. */
   get hasRollCall(): boolean {
-    return this.#minoritySinceMs !== undefined && this.#roll !== undefined;
+    return this.reach.minoritySinceMs !== undefined && this.reach.roll !== undefined;
   }
 
   /**
@@ -135,6 +139,11 @@ export class WorkerHealth {
     return this.#absences.get(node);
   }
 
+  /** Since when gossip has not reached the node, by this agent's monotonic clock. */
+  unreachableSinceMs(node: string): number | undefined {
+    return this.#contacts.get(node)?.unreachableSinceMs;
+  }
+
   #observe(agent: AgentSeen, nowMs: number): ObservedHost {
     // After this agent restarts, each host gets a grace period to make contact. A host that was already down before the
     // restart must get no grace period, so it is marked as `wasDead`.
@@ -142,14 +151,20 @@ export class WorkerHealth {
     return { agent, presence: this.#contactWith(agent.node).observe(facts, nowMs) };
   }
 
-  #updateIsolation(hosts: readonly ObservedHost[], askRouters: () => Roll | undefined, nowMs: number): void {
-    const check = checkMajority(hosts, askRouters);
-    // An agent that its clone has displaced gets no replies from anyone. In a region of two it still makes up half,
-    // and would otherwise take the traffic from its healthy peer.
-    const isDisplaced = hosts.some(({ agent }) => agent.isContested === true);
-    this.#minoritySinceMs = check.isMinority || isDisplaced ? (this.#minoritySinceMs ?? nowMs) : undefined;
-    this.#roll = check.roll;
-    this.#mayChangeWithTime = check.isAskingRouters;
+  #applyProbes(hosts: readonly ObservedHost[], verdictOf: (node: string) => ProbeVerdict | undefined): void {
+    const probed = new Set(this.reach.hostsToProbe);
+    const unanswering = new Set<string>();
+    for (const host of hosts) {
+      const { node } = host.agent;
+      const verdict = probed.has(node) ? verdictOf(node) : undefined;
+      const isOnRoll = this.reach.roll?.nodes.includes(node) === true;
+      if (host.presence === "silent" && verdict === "replies") host.presence = "doubted";
+      if (host.presence === "doubted" && verdict === "unanswered" && !isOnRoll) {
+        host.presence = "silent";
+        unanswering.add(node);
+      }
+    }
+    this.#unanswering = unanswering;
   }
 
   /** Records the host's presence. In a minority, `silent` changes to `doubted` if the host may still be running. */
@@ -166,35 +181,36 @@ export class WorkerHealth {
   #updateDefinitelyDown(host: ObservedHost, nowMs: number): void {
     const { node, departure } = host.agent;
     // A host with a departure needs no entry, because `#mayBeRunning` reads the departure itself.
-    if (host.presence !== "silent" || departure !== undefined || isSeenOnlyByRouters(host, this.#roll))
+    if (host.presence !== "silent" || departure !== undefined || isSeenOnlyByRouters(host, this.reach.roll))
       this.#definitelyDown.delete(node);
     else if (this.#isSilenceConclusive(node, nowMs)) this.#definitelyDown.add(node);
   }
 
   #isSilenceConclusive(node: string, nowMs: number): boolean {
     // This agent reaches at least half of its region, so a long silence is the host's fault.
-    if (this.#minoritySinceMs === undefined) return this.#contactWith(node).unreachableForMs(nowMs) >= SURE_AFTER_MS;
+    if (this.reach.minoritySinceMs === undefined)
+      return this.#contactWith(node).unreachableForMs(nowMs) >= SURE_AFTER_MS;
     // This agent may be isolated. A host that is not on the roll is down only if it has had time to get onto it.
-    return this.#roll?.isWhole === true && nowMs - this.#minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
+    return this.reach.roll?.isWhole === true && nowMs - this.reach.minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
   }
 
   #mayBeRunning(host: ObservedHost): boolean {
     // A host with a departure is down, unless the roll shows otherwise.
-    if (host.agent.departure !== undefined) return isSeenOnlyByRouters(host, this.#roll);
+    if (host.agent.departure !== undefined) return isSeenOnlyByRouters(host, this.reach.roll);
     return !this.#definitelyDown.has(host.agent.node);
   }
 
   /** Whether a silent host that may still be running should get traffic. */
   #getsBenefitOfDoubt(node: string, nowMs: number): boolean {
-    if (this.#minoritySinceMs === undefined) return false; // An agent in the majority trusts its own view.
+    if (this.reach.minoritySinceMs === undefined) return false; // An agent that reaches half trusts its own view.
     const previousPresence = this.#presences.get(node);
     // The host has only just fallen silent, or was already doubted. This agent's isolation may be the only cause.
     if (previousPresence !== "silent") return true;
     // The host was already silent, and has lost its traffic. When most hosts really die at once, some fall silent
     // before this agent notices the minority, and their traffic must not return. So the host gets traffic again only if
     // it is on the roll, or if no router responds in time, which suggests that this agent is the isolated one.
-    if (this.#roll !== undefined) return this.#roll.nodes.includes(node);
-    return nowMs - this.#minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
+    if (this.reach.roll !== undefined) return this.reach.roll.nodes.includes(node);
+    return nowMs - this.reach.minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
   }
 
   #currentAbsence(host: ObservedHost, nowMs: number): NodeAbsence | undefined {
@@ -214,42 +230,6 @@ export class WorkerHealth {
   }
 }
 
-interface MajorityCheck {
-  readonly isMinority: boolean;
-  readonly isAskingRouters: boolean;
-  /** Undefined unless a router was asked and has responded. */
-  readonly roll: Roll | undefined;
-}
-
-/** Determines whether this agent is in a minority, which means that it reaches less than half of its region. */
-function checkMajority(hosts: readonly ObservedHost[], askRouters: () => Roll | undefined): MajorityCheck {
-  // An unreachable host stops being a voter once a majority has recorded its departure.
-  const voters = hosts.filter(({ agent, presence }) => countsTowardsMajority(agent, presence));
-  const departed = hosts.filter(
-    ({ agent, presence }) => presence === "silent" && !countsTowardsMajority(agent, presence),
-  );
-  // Even a suspect does not count as responding. An isolated agent normally suspects all its peers before it declares
-  // any peer dead, so it notices its isolation in time.
-  const responding = voters.filter(({ agent }) => isUpFor("work", agent.state));
-
-  // Departures can hide a minority. Suppose that a firewall cuts off three of five hosts, one at a time. A majority
-  // records each departure: 4 of 5, then 3 of 4, then 2 of 3. The last two hosts now see themselves as the whole
-  // region. So if the departed hosts could change the result, ask the routers which of those hosts are still running.
-  const isAskingRouters = isMinority(responding.length, voters.length + departed.length);
-  const roll = isAskingRouters ? askRouters() : undefined;
-  const departedButRunning = departed.filter((host) => isSeenOnlyByRouters(host, roll));
-  return {
-    isAskingRouters,
-    roll,
-    isMinority: isMinority(responding.length, voters.length + departedButRunning.length),
-  };
-}
-
-/** Whether the host is unreachable from this agent, but has contacted a router. */
-function isSeenOnlyByRouters({ agent, presence }: ObservedHost, roll: Roll | undefined): boolean {
-  return presence === "silent" && roll?.nodes.includes(agent.node) === true;
-}
-
 /**
  * Machine rows name a worker, and several hosts can have had that name, for example after a host was replaced. A worker
  * is up if any of its hosts is. Otherwise, the host that is likeliest to return determines how it is reported.
@@ -257,7 +237,7 @@ function isSeenOnlyByRouters({ agent, presence }: ObservedHost, roll: Roll | und
  * For example, the old `iad-3` was evicted, and its replacement has just become unreachable. The worker is reported as
  * merely unreachable, so an app without healthy machines may still fall back on it.
  */
-function findDownWorkers(hosts: readonly ObservedHost[]): WorkersDown {
+function findDownWorkers(hosts: readonly ObservedHost[], merelyUnreached: ReadonlySet<string>): WorkersDown {
   const down = new Map<string, Absence>();
   const up = new Set<string>();
   for (const host of hosts) {
@@ -268,7 +248,8 @@ function findDownWorkers(hosts: readonly ObservedHost[]): WorkersDown {
       continue;
     }
     const absence = describeAbsence(host);
-    if (isLikelierToReturn(absence, down.get(worker))) down.set(worker, absence);
+    if (!isLikelierToReturn(absence, down.get(worker))) continue;
+    down.set(worker, merelyUnreached.has(host.agent.node) ? { ...absence, isMerelyUnreached: true } : absence);
   }
   for (const worker of up) down.delete(worker);
   return down;

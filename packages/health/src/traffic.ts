@@ -8,7 +8,7 @@ import type { Finding } from "./finding.js";
 const HOST_IMPACTS = {
   listed: "Its machines are still in the endpoint lists",
   doubted:
-    "Its machines are still in the endpoint lists, because too few hosts are left to confirm the failure. Removing a worker takes its machines out",
+    "Its machines are still in the endpoint lists, because the host may be running behind a closed gossip port. Removing a worker takes its machines out",
   avoided: "Its machines receive traffic only if their app has too few other machines",
   "last-resort": "Its machines receive traffic only if their app has no healthy machine",
   none: "Its machines receive no traffic",

@@ -33,6 +33,10 @@ export interface MembershipConfig {
    * helper's report of failure (a nack) would arrive too late.
    */
   readonly relayTimeoutMaxMs: number;
+  /** How long a suspect must stay silent before that is reported. Most false suspicions are refuted sooner. */
+  readonly silenceMinMs: number;
+  /** How many members this node probes out of turn at once. Further suspects wait for a later second. */
+  readonly inquiriesMax: number;
   /**
    * The minimum suspicion timeout is the greater of this and `suspicionPerDecadeMs × log10 N`, for N members. The
    * default is 5 s, because most process stalls are shorter.
@@ -159,6 +163,8 @@ export const defaultMembershipConfig: MembershipConfig = {
   helpersMax: 3,
   relaysMax: 64,
   relayTimeoutMaxMs: 350,
+  silenceMinMs: 300,
+  inquiriesMax: 16,
   suspicionMinMs: 5_000,
   suspicionPerDecadeMs: 4_000,
   suspicionMaxFactor: 6,
@@ -208,6 +214,8 @@ export const testMembershipConfig: MembershipConfig = {
   directTimeoutMaxMs: 50,
   relaysMax: 4,
   relayTimeoutMaxMs: 35,
+  silenceMinMs: 30,
+  inquiriesMax: 4,
   suspicionMinMs: 500,
   suspicionPerDecadeMs: 400,
   lateTickMs: 25,

@@ -13,6 +13,8 @@ export type MembershipTimer =
   | { readonly kind: PeriodicTask; readonly atMs: number }
   /** The timeout of the ping numbered `seq`, which this node sent for itself (`direct`) or for another (`relay`). */
   | { readonly kind: "direct" | "relay"; readonly atMs: number; readonly seq: number }
+  /** The next step of the inquiry about `node`, whose direct ping has the number `seq`. */
+  | { readonly kind: "inquiry"; readonly atMs: number; readonly node: NodeId; readonly seq: number }
   | { readonly kind: "suspicion"; readonly atMs: number; readonly node: NodeId };
 
 export type RefusedReason = "foreign-cluster" | "malformed" | "oversized" | "misdirected" | "implausible";
@@ -26,6 +28,11 @@ export type MembershipEffect =
   | { readonly kind: "forgotten"; readonly node: NodeId }
   /** Whether the member may be given work for others, such as relaying. Members are fit until reported otherwise. */
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
+  /**
+   * Neither this node nor a helper can reach a suspected or rechecked member. For a suspect, a report without
+   * `isConfirmed` follows once it is heard from or its record changes.
+   */
+  | { readonly kind: "silence"; readonly node: NodeId; readonly isConfirmed: boolean }
   /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
   | { readonly kind: "refused"; readonly from: string; readonly reason: RefusedReason }

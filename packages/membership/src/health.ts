@@ -73,6 +73,11 @@ export class LocalHealth {
     this.#worsenBy(silentHelpers);
   }
 
+  forgetFailures(): void {
+    this.#outcomes = [];
+    this.#score = 0;
+  }
+
   /** Called if this process stalled, or had to refute an accusation. */
   worsen(): void {
     this.#worsenBy(1);

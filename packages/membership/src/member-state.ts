@@ -16,6 +16,7 @@ import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 import type { FlapDetector } from "./flap-detection.js";
 import type { LocalHealth } from "./health.js";
+import type { Inquiries } from "./inquiries.js";
 import { compareMembers, isGone, type Member } from "./member.js";
 import type { Rumour } from "./message.js";
 import type { Outbox } from "./outbox.js";
@@ -26,25 +27,30 @@ import { Suspicions } from "./suspicion.js";
 /** Only a suspect has an accuser. This stands in for it with records in any other state. */
 const NO_ACCUSER = undefined;
 
+interface Components {
+  readonly config: MembershipConfig;
+  readonly roster: Roster;
+  readonly health: LocalHealth;
+  readonly outbox: Outbox;
+  readonly flapDetector: FlapDetector;
+  readonly inquiries: Inquiries;
+}
+
 export class MemberStateMachine {
   readonly #roster: Roster;
   readonly #health: LocalHealth;
   readonly #outbox: Outbox;
   readonly #flapDetector: FlapDetector;
+  readonly #inquiries: Inquiries;
   readonly #suspicions: Suspicions;
   readonly #selfDefence: SelfDefence;
 
-  constructor(
-    config: MembershipConfig,
-    roster: Roster,
-    health: LocalHealth,
-    outbox: Outbox,
-    flapDetector: FlapDetector,
-  ) {
+  constructor({ config, roster, health, outbox, flapDetector, inquiries }: Components) {
     this.#roster = roster;
     this.#health = health;
     this.#outbox = outbox;
     this.#flapDetector = flapDetector;
+    this.#inquiries = inquiries;
     this.#suspicions = new Suspicions(config);
     this.#selfDefence = new SelfDefence(roster, health, outbox);
   }
@@ -83,9 +89,20 @@ export class MemberStateMachine {
     if (offer.kind === "applied") this.#followUpChange(member, offer.previous, accuser, now);
     // A known suspicion may come from a new accuser, who thereby confirms it.
     if (offer.kind === "duplicate" && accuser !== undefined) this.#confirm(member.nodeId, accuser, now);
-    // A third party says that a dead or departed member is back. Ping that member, so that it can say so itself.
-    if (offer.kind === "unverified") this.#outbox.inviteRefutation(member.nodeId, NO_ACCUSER, now);
+    // A third party says that a dead or departed member is back. Probe that member, or at least ping it.
+    if (offer.kind === "unverified" && !this.#inquiries.checkReturn(rumour, reporter.nodeId, now))
+      this.#outbox.inviteRefutation(member.nodeId, NO_ACCUSER, now);
     return true;
+  }
+
+  /** Revives a member that has responded to a helper. A response of that kind would also have kept it alive. */
+  acceptReturn({ member, accuser }: Rumour, now: Now): void {
+    this.#applyDecision(member, accuser, now);
+  }
+
+  /** Checks the suspects whose last inquiry was inconclusive, or found no room. */
+  checkSuspects(now: Now): void {
+    for (const node of this.#suspicions.suspects()) this.#inquiries.checkSuspect(node, this.accuserOf(node), now);
   }
 
   /**
@@ -152,6 +169,9 @@ export class MemberStateMachine {
     this.#outbox.queueRumour(nodeId, accuser, now);
     if (isVisibleChange(previous, member)) this.#outbox.reportMemberChange(member, previous?.state);
     if (previous?.state === "dead" && !isGone(member)) this.#flapDetector.noteReturn(nodeId, now);
+    // This follows the report of a death, so that the member has no moment in which it gets its traffic back.
+    this.#inquiries.end(nodeId);
+    if (member.state === "suspect") this.#inquiries.checkSuspect(nodeId, accuser, now);
   }
 
   /** Treats a report that an alive or suspect member has died as an accusation. Returns false for any other record. */

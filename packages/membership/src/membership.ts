@@ -15,6 +15,7 @@ import { checkMembershipConfig, type MembershipConfig } from "./config.js";
 import type { MembershipEffect, MembershipTimer } from "./effects.js";
 import { FlapDetector } from "./flap-detection.js";
 import { LocalHealth } from "./health.js";
+import { Inquiries } from "./inquiries.js";
 import { JoinAddresses } from "./join.js";
 import { MemberStateMachine } from "./member-state.js";
 import { isGone, type Member, type MemberMeta } from "./member.js";
@@ -38,6 +39,8 @@ export type MembershipInput =
    * The node's stream broke and its port refuses connections, so its process has exited or the network path is broken.
    */
   | { readonly kind: "unreachable"; readonly node: NodeId }
+  /** This node has reached its verdicts on these members in isolation, so it probes them again with helpers. */
+  | { readonly kind: "recheck"; readonly nodes: readonly NodeId[] }
   /** A member may be listening at this address. It is contacted once, in the same way as a seed. */
   | { readonly kind: "call"; readonly address: string }
   /** How far this agent's main thread is lagging. Every ack reports the value to other members. */
@@ -74,6 +77,7 @@ export class Membership {
   readonly #memberStates: MemberStateMachine;
   readonly #probe: Probe;
   readonly #relays: Relays;
+  readonly #inquiries: Inquiries;
   readonly #flapDetector: FlapDetector;
   readonly #receiver: Receiver;
   readonly #periodicTasks: PeriodicTasks;
@@ -92,17 +96,22 @@ export class Membership {
     this.#outbox = new Outbox(config, cluster, this.#roster, rng.fork());
     this.#health = new LocalHealth(config);
     this.#flapDetector = new FlapDetector(config, this.#outbox);
-    this.#memberStates = new MemberStateMachine(config, this.#roster, this.#health, this.#outbox, this.#flapDetector);
-    this.#probe = new Probe(config, this.#roster, this.#health, this.#outbox, rng.fork());
-    this.#relays = new Relays(config, this.#roster, this.#outbox);
-    const components = {
-      cluster,
+    this.#inquiries = new Inquiries(config, this.#roster, this.#health, this.#outbox, rng);
+    const shared = {
       config,
-      rng,
       roster: this.#roster,
       outbox: this.#outbox,
       health: this.#health,
       flapDetector: this.#flapDetector,
+      inquiries: this.#inquiries,
+    };
+    this.#memberStates = new MemberStateMachine(shared);
+    this.#probe = new Probe(config, this.#roster, this.#health, this.#outbox, rng.fork());
+    this.#relays = new Relays(config, this.#roster, this.#outbox);
+    const components = {
+      ...shared,
+      cluster,
+      rng,
       memberStates: this.#memberStates,
       probe: this.#probe,
       relays: this.#relays,
@@ -178,6 +187,9 @@ export class Membership {
         return this.#receiver.onStreamActivity(input.node, now);
       case "unreachable":
         return this.#onUnreachable(input.node, now);
+      case "recheck":
+        for (const node of input.nodes) this.#inquiries.check(node, this.#memberStates.accuserOf(node), now);
+        return;
       case "call":
         return this.#outbox.send(input.address, [{ kind: "roster-request" }], now);
       case "lag":
@@ -214,6 +226,8 @@ export class Membership {
         return this.#probe.askHelpers(timer.seq, now);
       case "relay": // A ping on another member's behalf has timed out.
         return this.#relays.onTimeout(timer.seq, now);
+      case "inquiry":
+        return this.#inquiries.onWake(timer.node, timer.seq, timer.atMs, now);
       case "suspicion": // A suspect's time to respond is over.
         return this.#memberStates.onSuspicionWake(timer.node, timer.atMs, now);
       case "probe":

@@ -62,6 +62,10 @@ export class Outbox {
     this.#effects.push({ kind: "fitness", node, isFit });
   }
 
+  reportSilence(node: NodeId, isConfirmed: boolean): void {
+    this.#effects.push({ kind: "silence", node, isConfirmed });
+  }
+
   /** Tells the agent to stretch the intervals of its periodic work by `factor`, because of this host's load. */
   reportSlowdown(factor: number): void {
     this.#effects.push({ kind: "slowdown", factor });

@@ -5,7 +5,8 @@
  *   probe       Suspects the members that did not respond in the last round, and pings the next few.
  *   gossip      Sends queued rumours (news about members) to a few random members. It pauses while there are none.
  *   join        Asks seeds and former members for their rosters, unless they are live members already.
- *   reconnect   Contacts one dead or departed member, which reunites the two sides after a network partition.
+ *   reconnect   Contacts one dead or departed member, which reunites the two sides after a network partition. It also
+ *               repeats the inquiries about suspects, because it is the one task whose interval never grows.
  *   reap        Drops the expired records of such members, and checks whether flapping members have become stable.
  */
 import { type Now, type Rng, unreachable } from "@patina/base";
@@ -94,7 +95,8 @@ export class PeriodicTasks {
    * disk, so that its messages look older than its departure. It is ignored until it learns of that and restarts.
    */
   #reconnect(now: Now): void {
-    const { config, rng, roster, outbox } = this.#components;
+    const { config, rng, roster, outbox, memberStates } = this.#components;
+    memberStates.checkSuspects(now);
     const goneMember = rng.pick(roster.deadOrLeft());
     const entry = goneMember === undefined ? undefined : roster.get(goneMember.nodeId);
     if (entry !== undefined) {

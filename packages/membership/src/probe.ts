@@ -39,6 +39,9 @@ export class Probe {
   readonly #rng: Rng;
   /** The probes of the current round, by the sequence number of their ping. */
   readonly #pending = new Map<number, Pending>();
+  #hasHeardAnyoneInRound = false;
+  /** A whole round has failed, and no member has been heard from since it began. */
+  #isCutOff = false;
 
   constructor(config: MembershipConfig, roster: Roster, health: LocalHealth, outbox: Outbox, rng: Rng) {
     this.#config = config;
@@ -52,6 +55,9 @@ export class Probe {
   /** Ends the current round, if there is one, and returns its silent targets. */
   endRound(): Member[] {
     const silent = [...this.#pending.values()].filter(({ answered }) => !answered);
+    const hasAnyResponse = this.#hasHeardAnyoneInRound || silent.some(({ nacked }) => nacked.size > 0);
+    if (silent.length > 0 && !hasAnyResponse) this.#isCutOff = true;
+    this.#hasHeardAnyoneInRound = false;
     this.#pending.clear();
     for (const { helpers, nacked } of silent) {
       // Each helper that sent no nack counts against this node's health. A probe without helpers counts once.
@@ -113,11 +119,11 @@ export class Probe {
     const pending = this.#pending.get(seq);
     if (pending?.target.nodeId !== sender) return;
     this.#roster.get(sender)?.rtt.sample(now.monotonicMs - pending.startedMs);
-    this.onSignOfLife(sender);
+    this.#noteAnswer(sender);
   }
 
   onRelayedAck(target: NodeId, seq: number): void {
-    if (this.#pending.get(seq)?.target.nodeId === target) this.onSignOfLife(target);
+    if (this.#pending.get(seq)?.target.nodeId === target) this.#noteAnswer(target);
   }
 
   onNack(helper: NodeId, seq: number): void {
@@ -126,7 +132,29 @@ export class Probe {
   }
 
   /** Marks the node's probe as answered. Any authenticated message from the node is as good as an ack. */
-  onSignOfLife(node: NodeId): void {
+  onSignOfLife(node: NodeId, now: Now): void {
+    if (this.#isCutOff) this.#startAfresh(now);
+    this.#noteAnswer(node);
+  }
+
+  /** The return of a dead member suggests that the partition which isolated this node is over. */
+  onMemberReturned(now: Now): void {
+    if (this.#health.isIsolated) this.#startAfresh(now);
+  }
+
+  /**
+   * Forgets the failures of an outage that has ended, and begins a new round. They would otherwise slow the probes for
+   * a minute. During a second outage, this node would then declare one member dead while the others still seem alive.
+   */
+  #startAfresh(now: Now): void {
+    this.#isCutOff = false;
+    this.#health.forgetFailures();
+    this.cancel();
+    this.#outbox.scheduleTask("probe", 0, now);
+  }
+
+  #noteAnswer(node: NodeId): void {
+    this.#hasHeardAnyoneInRound = true;
     const pending = this.#pendingOf(node);
     if (pending === undefined || pending.answered) return;
     pending.answered = true;

@@ -13,6 +13,7 @@ import { type ClusterId, type NodeId, type Now, unreachable } from "@patina/base
 import type { MembershipConfig } from "./config.js";
 import { readValidDatagram } from "./datagram-validation.js";
 import type { FlapDetector } from "./flap-detection.js";
+import type { Inquiries } from "./inquiries.js";
 import type { MemberStateMachine } from "./member-state.js";
 import type { Member } from "./member.js";
 import type { Message } from "./message.js";
@@ -30,6 +31,7 @@ interface Components {
   readonly memberStates: MemberStateMachine;
   readonly probe: Probe;
   readonly relays: Relays;
+  readonly inquiries: Inquiries;
   readonly pushPull: PushPull;
   readonly flapDetector: FlapDetector;
 }
@@ -44,7 +46,7 @@ export class Receiver {
   }
 
   onDatagram(from: string, bytes: Uint8Array, now: Now): void {
-    const { roster, outbox, memberStates } = this.#components;
+    const { roster, outbox, memberStates, probe } = this.#components;
     const datagram = readValidDatagram(bytes, this.#components, now);
     if (typeof datagram === "string") {
       outbox.reportRefusedDatagram(from, datagram);
@@ -53,8 +55,10 @@ export class Receiver {
     const { sender, messages } = datagram;
     // One of the seed addresses turned out to be this node's own.
     if (sender.nodeId === roster.self.nodeId) return;
+    const wasDead = roster.get(sender.nodeId)?.member.state === "dead";
     memberStates.hearSender(sender, now);
     const entry = roster.get(sender.nodeId);
+    if (wasDead && entry?.member.state === "alive") probe.onMemberReturned(now);
     // This counts the pings since the sender's last datagram, so even a datagram that is no sign of life resets it.
     if (entry !== undefined) entry.unansweredPings = 0;
     if (messages.some((each) => this.#isMeantForUs(each, sender)))
@@ -87,7 +91,7 @@ export class Receiver {
   }
 
   #onMessage(message: Message, sender: Member, from: string, now: Now): void {
-    const { roster, outbox, memberStates, probe, relays, pushPull } = this.#components;
+    const { roster, outbox, memberStates, probe, relays, inquiries, pushPull } = this.#components;
     switch (message.kind) {
       case "ping": {
         const ack = { kind: "ack", seq: message.seq, rosterHash: roster.hash, lagMs: this.#lagMs } as const;
@@ -97,9 +101,13 @@ export class Receiver {
         return this.#onAck(message, sender, now);
       case "ping-request":
         return relays.probeFor(sender.address, message, now);
-      case "relayed-ack":
+      case "relayed-ack": {
+        const verifiedReturn = inquiries.onRelayedAck(sender.nodeId, message.target, message.seq);
+        if (verifiedReturn !== undefined) memberStates.acceptReturn(verifiedReturn, now);
         return probe.onRelayedAck(message.target, message.seq);
+      }
       case "nack":
+        inquiries.onNack(sender.nodeId, message.seq, now);
         return probe.onNack(sender.nodeId, message.seq);
       case "roster-request":
         return pushPull.answer(sender, now);
@@ -132,10 +140,11 @@ export class Receiver {
   }
 
   #noteSignOfLife(node: NodeId, boot: number, now: Now): void {
-    const { roster, probe } = this.#components;
+    const { roster, probe, inquiries } = this.#components;
     const entry = roster.get(node);
     if (entry === undefined || entry.member.boot !== boot) return; // An older process of the node proves nothing.
     entry.heardMs = now.monotonicMs;
-    probe.onSignOfLife(node);
+    probe.onSignOfLife(node, now);
+    inquiries.end(node);
   }
 }

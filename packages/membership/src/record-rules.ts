@@ -9,7 +9,7 @@ import type { Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 import { compareMembers, isGone, type Member } from "./member.js";
 
-/** A record is first-hand if it comes from the member itself, or from this node's own observation. */
+/** A record is first-hand if it comes from the member itself, or if this node's own probe supports it. */
 export type RecordSource = "first-hand" | "third-party";
 
 export type RecordVerdict =
@@ -18,7 +18,7 @@ export type RecordVerdict =
   | "duplicate"
   /** The roster has a greater record. */
   | "stale"
-  /** Only a third party says that a dead or departed process is back. The member itself has to be asked. */
+  /** Only a third party says that a dead or departed process is back. The member has to respond to a probe first. */
   | "unverified";
 
 /**

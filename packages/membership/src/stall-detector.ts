@@ -10,6 +10,7 @@ import type { Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 import type { MembershipTimer } from "./effects.js";
 import type { LocalHealth } from "./health.js";
+import type { Inquiries } from "./inquiries.js";
 import type { MemberStateMachine } from "./member-state.js";
 import type { Outbox } from "./outbox.js";
 import type { Probe } from "./probe.js";
@@ -24,6 +25,7 @@ interface Components {
   readonly memberStates: MemberStateMachine;
   readonly probe: Probe;
   readonly relays: Relays;
+  readonly inquiries: Inquiries;
 }
 
 export class StallDetector {
@@ -54,10 +56,11 @@ export class StallDetector {
   }
 
   #recoverFromStall(stallMs: number): void {
-    const { config, health, memberStates, probe, relays } = this.#components;
+    const { config, health, memberStates, probe, relays, inquiries } = this.#components;
     // Acks may simply be unread, both for this node's probes and for those that it runs for other members (relays).
     probe.cancel();
     relays.cancel();
+    inquiries.cancel();
     // So may the responses of suspects. The extra interval gives this node time to read the waiting datagrams.
     memberStates.extendSuspicions(stallMs + config.probeIntervalMs);
     health.worsen();

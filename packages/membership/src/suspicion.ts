@@ -45,6 +45,10 @@ export class Suspicions {
     this.#config = config;
   }
 
+  suspects(): Iterable<NodeId> {
+    return this.#running.keys();
+  }
+
   /** The first accuser of a running suspicion. */
   accuserOf(node: NodeId): NodeId | undefined {
     return this.#running.get(node)?.accuser;

@@ -1,5 +1,5 @@
 /** An unconfirmed worker's machines yield to confirmed ones of the same region, and nothing else changes. */
-import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
+import { countByHealth, defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type CallerList, callerList } from "./caller-list.js";
@@ -62,9 +62,52 @@ test("a demoted machine keeps its region's seat, but is not reported as passing"
   expect(listOf([region("iad", [LATE, WELL])], {}).regions).toMatchObject([{ passing: 1, counted: 2, seats: 2 }]);
 });
 
+const SUSPECT = { worker: "suspect" };
+const withSuspect = { out: { unconfirmed: { late: "late" }, suspected: ["suspect"] } };
+
+test.each<[string, MachineRow[], EndpointSelection, string]>([
+  ["yields to half of the weight", [SUSPECT, WELL], {}, "iad1 fra0"],
+  ["keeps its traffic if it is the only one there", [SUSPECT], {}, "iad0 fra0"],
+  ["does not yield to less than half", [SUSPECT, SUSPECT, WELL], {}, "iad0 iad1 iad2 fra0"],
+  ["keeps a tag that no confirmed machine has", [{ ...SUSPECT, tags: "primary" }, WELL], { tags: ["primary"] }, "iad0"],
+  ["stays, rather than bring a late machine back", [SUSPECT, LATE, WELL], {}, "iad0 iad2 fra0"],
+  ["yields beside a late machine if half is left", [SUSPECT, LATE, WELL, WELL], {}, "iad2 iad3 fra0"],
+])("a suspected machine %s", (_, rows, question, ids) => {
+  const { endpoints = [] } = listOf([region("iad", rows, withSuspect), region("fra", [WELL])], question);
+  expect(endpoints.map(({ id }) => id).join(" ")).toBe(ids);
+});
+
+test.each([
+  ["b,a", "critical"],
+  ["a", "passing"],
+  ["a,b,c", "passing"],
+])("for a client that selects by tag itself, a suspect tagged a,b beside %s is %s", (tags, health) => {
+  const iad = region(
+    "iad",
+    [
+      { ...SUSPECT, tags: "a,b" },
+      { ...WELL, tags },
+    ],
+    withSuspect,
+  );
+  const machines = listMachines([iad], defaultEndpointRules, undefined, "own-tags");
+  expect([machines[0]?.health, countByHealth(machines)]).toEqual([health, { passing: 2, failing: 0, silent: 0 }]);
+});
+
+test.each<[string, MachineRow[], EndpointSelection, string]>([
+  ["yields to a healthy machine of its region, without a spill", [WELL, DOWN, DOWN, DOWN, DOWN, DOWN], {}, "iad0"],
+  ["keeps its region's traffic if it is the only one there", [DOWN], {}, "iad0"],
+  ["loses its tag beside a healthy machine", [WELL, { ...DOWN, tags: "primary" }], { tags: ["primary"] }, ""],
+])("a machine that only this agent fails to reach %s", (_, rows, question, ids) => {
+  const fra = region("fra", Array<MachineRow>(6).fill(WELL));
+  const { regions } = listOf([region("iad", rows, { out: { unreached: ["down"] } }), fra], question, true);
+  const withTraffic = regions.filter(({ share }) => share > 0);
+  expect(withTraffic.flatMap(({ used }) => used.map(({ id }) => id)).join(" ")).toBe(ids);
+});
+
 test("demotion changes no region's share, empties no region's list, and adds no machine", () => {
   const row = fc.record({
-    worker: fc.constantFrom("late", "late", "well", "down"),
+    worker: fc.constantFrom("late", "suspect", "well", "down"),
     state: fc.constantFrom("started", "started", "stopped"),
     tags: fc.constantFrom("", "primary"),
   });
@@ -87,7 +130,7 @@ test("demotion changes no region's share, empties no region's list, and adds no 
   const regionsIn = ({ endpoints = [] }: CallerList): Set<string> => new Set(endpoints.map((it) => it.region));
   const sharesIn = ({ regions }: CallerList) => regions.map(({ region, share, reason }) => [region, share, reason]);
   const property = fc.property(fleet, asked, fc.boolean(), (drawn, question, spills) => {
-    const regions = drawn.map(([rows, more], at) => region(NAMES[at] ?? "", rows, more));
+    const regions = drawn.map(([rows, more], at) => region(NAMES[at] ?? "", rows, { ...withSuspect, ...more }));
     const plain = regions.map((it) => ({ ...it, out: {} }));
     const [before, after] = [listOf(plain, question, spills), listOf(regions, question, spills)];
     expect([sharesIn(after), regionsIn(after), after.result]).toEqual([

@@ -69,6 +69,7 @@ export class Agent {
       case "member":
       case "forgotten":
       case "fitness":
+      case "silence":
       case "slowdown":
       case "own-seed":
         return this.#onMembershipInput(input);
@@ -114,6 +115,8 @@ export class Agent {
       case "fitness": // A slow or unstable member is unfit to relay changes.
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#streamUpkeep.updateStreamsSoon(), { kind: "event", event: input }];
+      case "silence": // It matters only to lookups, but must stay in order with the members' changes.
+        return [{ kind: "event", event: input }];
       case "slowdown":
         this.#slowdown = input.factor;
         this.#components.freshnessMonitor.slowdown = input.factor;

@@ -87,7 +87,15 @@ export type MemberInput =
   /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
   /** A member is unfit while its thread lags, or while it keeps dying and returning. */
-  | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean };
+  | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
+  | Silence;
+
+/** A second member has confirmed that a member does not respond, or that confirmation has ended. */
+interface Silence {
+  readonly kind: "silence";
+  readonly node: NodeId;
+  readonly isConfirmed: boolean;
+}
 
 /**
  * The transport rejected datagrams or streams before they reached the agent. `times` says how many, and `from` is the
@@ -223,6 +231,7 @@ export type AgentEvent =
   | { readonly kind: "over-budget"; readonly isOver: boolean }
   /** A member has become fit or unfit. An unfit member is not asked to relay changes. */
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
+  | Silence
   /**
    * A stream or datagram was rejected. `code` is for metrics, and is absent if the transport has already counted it.
    */

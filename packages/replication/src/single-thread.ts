@@ -30,6 +30,7 @@ export type NodeInput =
   | { readonly kind: "datagram"; readonly from: string; readonly bytes: Uint8Array }
   /** How long the agent's own work has been waiting to run. */
   | { readonly kind: "lag"; readonly lagMs: number }
+  | { readonly kind: "recheck"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "leave" };
 
 export type NodeEffect =
@@ -104,6 +105,7 @@ export class SingleThread {
         ];
       case "datagram":
       case "lag":
+      case "recheck":
       case "leave":
         return this.#routeMembershipEffects(this.#membership.handle(input, now), now);
       case "wake": {

@@ -97,6 +97,7 @@ export function logEvent(log: Logger, event: AgentEvent): void {
     case "freshness":
       return logFreshness(log, event);
     case "peer-lagging":
+    case "silence":
     case "refused":
       log.debug(event, event.kind);
       return;

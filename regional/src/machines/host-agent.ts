@@ -14,6 +14,7 @@ export interface HostAgent extends Pick<
   | "guardReadiness"
   | "guardWrites"
   | "hasCaughtUpWith"
+  | "recheckMembers"
   | "replica"
   | "isContested"
   | "lapses"
@@ -24,7 +25,7 @@ export interface HostAgent extends Pick<
   | "onEvent"
   | "database"
   | "watchFinding"
-  | "watchMinority"
+  | "watchReach"
   | "write"
 > {
   /** Undefined for an agent without a certificate. */

@@ -3,7 +3,7 @@
  *
  * - The machine's worker is down.
  * - The worker is "excluded": taken out of service, for example by a drain.
- * - The worker is "unconfirmed": running, but this agent may lack its latest writes.
+ * - The worker is "unconfirmed": it is suspected, or this agent may lack its latest writes.
  * - The machine's registrar reports a failed check, or has let its lease expire.
  * - The row comes from a former host with the same worker name.
  *
@@ -110,8 +110,13 @@ export class MachineAvailability {
     // Workers that have been unreachable for so long that their machines no longer count towards the region's capacity.
     const departed = workers.filter((worker) => down.get(worker)?.isLongGone === true && !exclusions.has(worker));
     if (departed.length > 0) reasons.departed = departed;
-    const unconfirmed = this.unconfirmed.size === 0 ? [] : definedEntries(workers, (it) => this.unconfirmed.get(it));
+    const unreached = workers.filter((worker) => down.get(worker)?.isMerelyUnreached === true);
+    if (unreached.length > 0) reasons.unreached = unreached;
+    const causes = this.unconfirmed.size === 0 ? [] : definedEntries(workers, (it) => this.unconfirmed.get(it));
+    const unconfirmed = causes.filter(([, cause]) => cause !== "suspected");
     if (unconfirmed.length > 0) reasons.unconfirmed = Object.fromEntries(unconfirmed);
+    const suspected = causes.flatMap(([worker, cause]) => (cause === "suspected" ? worker : []));
+    if (suspected.length > 0) reasons.suspected = suspected;
     return { workers, hosts, reasons };
   }
 

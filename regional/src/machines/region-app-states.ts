@@ -16,11 +16,13 @@ import { appsOn, workerColumns } from "./machines.js";
 import { RowCache } from "./row-cache.js";
 import { catchUpLagMs, LateWorkers } from "./staleness.js";
 import { WorkerAddresses } from "./worker-addresses.js";
+import type { WorkerLiveness } from "./worker-liveness.js";
 
 interface RegionAppStatesInputs {
   readonly daemon: Pick<Daemon, "freshness" | "replica" | "members" | "onEvent" | "database">;
   readonly appReader: Pick<AppReader, "app">;
   readonly availability: Pick<MachineAvailability, "reasonsToAvoid" | "onChanged">;
+  readonly liveness?: Pick<WorkerLiveness, "doubtedHosts">;
   /** The endpoint rules, which decide which machines are kept when a list has to be truncated. */
   readonly rules: EndpointRules;
   /** The gossip address that this agent advertises to its region. */
@@ -56,7 +58,7 @@ export class RegionAppStates {
     const { daemon } = inputs;
     this.#inputs = inputs;
     this.#rowCache = new RowCache(daemon.database);
-    this.#lateWorkers = new LateWorkers(daemon);
+    this.#lateWorkers = new LateWorkers(daemon, () => inputs.liveness?.doubtedHosts() ?? new Map<string, number>());
     this.#workerAddresses = new WorkerAddresses(daemon, inputs.ownAddress ?? "", (worker) =>
       this.#notifyAppsOn([worker]),
     );
@@ -179,7 +181,7 @@ export class RegionAppStates {
     if (this.#isTracking) return;
     this.#isTracking = true;
     this.#couldReportEmpty = this.#inputs.daemon.replica.may("report-empty");
-    this.#lateWorkers.refresh();
+    this.#lateWorkers.refresh(this.#inputs.clock?.now);
     this.#stopTicking = (this.#inputs.clock?.everySeconds ?? everySeconds)(1, () => this.#tick());
   }
 
@@ -206,7 +208,7 @@ export class RegionAppStates {
   /** Runs every second, and announces the changes that no event signals. */
   #tick(): void {
     this.#notifyIfSyncChanged();
-    const workersWithNewLag = this.#lateWorkers.refresh();
+    const workersWithNewLag = this.#lateWorkers.refresh(this.#inputs.clock?.now);
     if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
     for (const app of this.#moveDeadlines.takeDue()) this.#notify(app);

@@ -1,34 +1,57 @@
 /**
- * A worker can be running while this agent lacks its latest writes: they are late, the worker has just returned, or its
- * connection is flapping. Its rows may then list machines that have already stopped. Such a worker is "unconfirmed",
- * and endpoint lists prefer the machines of other workers.
+ * A worker is "unconfirmed" if it has just stopped responding, or if this agent may lack its latest writes: they are
+ * late, the worker has just returned, or its connection is flapping. Its rows may then list machines that have already
+ * stopped, so endpoint lists prefer the machines of other workers.
  */
 import { UnconfirmedWorkerDetector, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
 import type { MachineAvailability } from "./machine-availability.js";
+import type { WorkerLiveness } from "./worker-liveness.js";
 
 type Inputs = Pick<
   HostAgent,
-  "freshness" | "hasCaughtUpWith" | "replica" | "lapses" | "log" | "members" | "nodeId" | "now" | "database"
+  "freshness" | "hasCaughtUpWith" | "replica" | "lapses" | "log" | "members" | "nodeId" | "now" | "onEvent" | "database"
 >;
 
 export class UnconfirmedWorkers {
   readonly #daemon: Inputs;
+  readonly #liveness: WorkerLiveness;
   readonly #availability: MachineAvailability;
   readonly #confirmation = new UnconfirmedWorkerDetector();
+  /** For each suspected member whose silence a second member has confirmed, when that first happened. */
+  readonly #silentSinceMs = new Map<string, number>();
 
-  constructor(daemon: Inputs, availability: MachineAvailability) {
+  constructor(daemon: Inputs, liveness: WorkerLiveness, availability: MachineAvailability) {
     this.#daemon = daemon;
+    this.#liveness = liveness;
     this.#availability = availability;
+    daemon.onEvent((event) => {
+      if (event.kind === "silence") this.#noteSilence(event.node, event.isConfirmed);
+      // A returning worker has already waited up to a second to be measured, and must not wait for a tick as well.
+      else if (event.kind === "freshness" && event.freshness.late.size < event.before.late.size) this.refresh();
+    });
+  }
+
+  #noteSilence(node: string, isConfirmed: boolean): void {
+    const isSilent = isConfirmed && this.#daemon.members().some((it) => it.nodeId === node && it.state === "suspect");
+    if (isSilent === this.#silentSinceMs.has(node)) return;
+    if (isSilent) this.#silentSinceMs.set(node, this.#daemon.now().monotonicMs);
+    else this.#silentSinceMs.delete(node);
+    this.refresh();
   }
 
   /** Re-evaluates all workers. Call it every second, and whenever a worker goes down, returns or catches up. */
   refresh(): void {
     const { freshness, database, replica, log } = this.#daemon;
     const names = database.workers.all();
+    const mayActOnProbes = replica.may("act-on-probes");
     const peers = this.#daemon.members().flatMap(({ nodeId, state, boot }): Peer[] => {
       const worker = nodeId === this.#daemon.nodeId ? undefined : names.get(nodeId);
-      return worker === undefined ? [] : [{ node: nodeId, worker, state, boot, isLate: freshness.late.has(nodeId) }];
+      if (worker === undefined) return [];
+      // A host that replies at its API port is running, and only its gossip is blocked.
+      const isInDoubt = mayActOnProbes && !this.#liveness.repliesAtApiPort(nodeId);
+      const silentSinceMs = isInDoubt ? this.#silentSinceMs.get(nodeId) : undefined;
+      return [{ node: nodeId, worker, state, boot, isLate: freshness.late.has(nodeId), silentSinceMs }];
     });
     const ownState = {
       worker: database.owners.self.worker,

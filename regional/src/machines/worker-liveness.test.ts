@@ -38,9 +38,14 @@ beforeEach(() => {
       hasCaughtUpWith: () => true,
       members: () => members,
       onEvent: (listener) => void (onEvent = listener),
+      recheckMembers: () => undefined,
+      replica: replicaStateOf(CURRENT_REPLICA),
     },
-    { recentlySeenAgents: () => undefined },
-    { read: () => [], save: () => undefined },
+    {
+      routerReports: { recentlySeenAgents: () => undefined },
+      askHost: (_, onResult) => onResult("inconclusive"),
+      savedDownNodes: { read: () => [], save: () => undefined },
+    },
   );
 });
 

@@ -3,8 +3,9 @@
  * hosts may use a worker's name in succession, so a worker can be up while one of its hosts is absent.
  *
  * `refresh` computes the hosts' states from gossip and the replicated records, and the rest of the class reads the
- * result. Gossip is not enough if this agent is "cut off", reaching less than half of its region, because the fault may
- * be its own. The agent then asks the routers which hosts have contacted them recently (a "roll call").
+ * result. Gossip is not enough if this agent lacks a majority, because the fault may be its own. It then probes the
+ * other hosts' API ports. If it is "cut off", reaching less than half of its region, it also asks the routers which
+ * hosts have contacted them recently (a "roll call").
  */
 import { isDeepStrictEqual } from "node:util";
 import type { ChangedRow } from "@patina/base";
@@ -12,7 +13,9 @@ import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_
 import {
   type Absence,
   type AgentSeen,
+  type AskHost,
   HOST_STATES,
+  HostProbes,
   type HostState,
   isAgentReachable,
   type NodeAbsence,
@@ -28,8 +31,29 @@ import {
 } from "./agent-facts.js";
 import type { HostAgent, RouterReports, SavedDownNodes } from "./host-agent.js";
 
-type Inputs = AgentFactsSource & Pick<HostAgent, "log" | "now" | "onEvent">;
+type Inputs = AgentFactsSource & Pick<HostAgent, "log" | "now" | "onEvent" | "recheckMembers" | "replica">;
 
+/** The sources other than gossip and the replica. */
+export interface LivenessSources {
+  readonly routerReports: Pick<RouterReports, "recentlySeenAgents">;
+  readonly askHost: AskHost;
+  readonly savedDownNodes: SavedDownNodes;
+}
+
+/** The getters of the same names, as of the last refresh. */
+interface Isolation {
+  readonly cutOffSinceMs: number | undefined;
+  readonly hasRollCall: boolean;
+  readonly reachesNoPeer: boolean;
+  readonly unverifiedSinceMs: number | undefined;
+}
+
+const NOT_ISOLATED: Isolation = {
+  cutOffSinceMs: undefined,
+  hasRollCall: false,
+  reachesNoPeer: false,
+  unverifiedSinceMs: undefined,
+};
 const LOGGED_MAX = 100;
 /**
  * Up to this many members, each change triggers an immediate refresh. In a larger region many members change at once,
@@ -46,6 +70,7 @@ export class WorkerLiveness {
   readonly #routerReports: Pick<RouterReports, "recentlySeenAgents">;
   readonly #savedDownNodes: SavedDownNodes;
   readonly #health: WorkerHealth;
+  readonly #probes: HostProbes;
   /**
    * The names that the next refresh evaluates. A region remembers every host that it has ever had, so a refresh covers
    * only the names that are in use or whose records have changed. For example, a worker that was evicted last year is
@@ -60,21 +85,20 @@ export class WorkerLiveness {
   /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
   readonly #absentHostsByWorker = new Map<string, string>();
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
-  readonly #cutOffListeners = new Set<() => void>();
+  readonly #isolationListeners = new Set<(before: Isolation) => void>();
+  #isolation = NOT_ISOLATED;
   #isReplaced = false;
   #memberCount = 0;
   #ticks = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(
-    daemon: Inputs,
-    routerReports: Pick<RouterReports, "recentlySeenAgents">,
-    savedDownNodes: SavedDownNodes,
-  ) {
+  constructor(daemon: Inputs, { routerReports, askHost, savedDownNodes }: LivenessSources) {
     this.#daemon = daemon;
     this.#routerReports = routerReports;
     this.#savedDownNodes = savedDownNodes;
     this.#health = new WorkerHealth(savedDownNodes.read());
+    const nowMs = (): number => daemon.now().monotonicMs;
+    this.#probes = new HostProbes({ self: daemon.nodeId, ask: askHost, nowMs, onChanged: () => this.#refreshSoon() });
   }
 
   start(): void {
@@ -82,6 +106,8 @@ export class WorkerLiveness {
       if (event.kind === "member") {
         this.#noteChangedNode(event.member.nodeId);
         this.#refreshSoon();
+      } else if (event.kind === "silence") {
+        if (event.isConfirmed && this.#health.reach.noteConfirmedSilence(event.node)) this.#refreshSoon();
       } else if (event.kind === "changed") {
         for (const row of event.rows) this.#noteChangedRow(row);
         // Only a change to worker names is urgent. Other changes to a node's records wait for the next `tick`.
@@ -97,6 +123,7 @@ export class WorkerLiveness {
     this.#ticks++;
     const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(mayBecomeLongGone);
     if (this.#hasChangedNodes || this.#health.mayChangeWithTime || isAgeCheckDue) this.refresh();
+    this.#probes.tick();
   }
 
   #noteChangedRow({ table, key }: ChangedRow): void {
@@ -139,18 +166,25 @@ export class WorkerLiveness {
     this.#memberCount = memberCount;
 
     // 2. Decide which workers are down.
-    const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
     const down = this.#findDownWorkers(agents, monotonicMs);
     const changed = this.#store(selection.workers, agents, down, wallMs);
 
-    // 3. Report what has changed.
+    // 3. Ask for the evidence that is missing.
+    const { hostsToProbe, hostsToRecheck, isAlone, unverifiedSinceMs } = this.#health.reach;
+    this.#probes.setTargets(this.#daemon.replica.may("act-on-probes") ? hostsToProbe : []);
+    if (hostsToRecheck.length > 0) this.#daemon.recheckMembers(hostsToRecheck);
+
+    // 4. Report what has changed.
     if (changed.length > 0) {
       const workers = changed.slice(0, LOGGED_MAX);
       this.#daemon.log.info({ workers, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
-      for (const listener of this.#cutOffListeners) listener();
+    const before = this.#isolation;
+    const { cutOffSinceMs, hasRollCall } = this;
+    const reachesNoPeer = isAlone && this.#probes.areAllUnanswered;
+    this.#isolation = { cutOffSinceMs, hasRollCall, reachesNoPeer, unverifiedSinceMs };
+    if (!isDeepStrictEqual(before, this.#isolation)) for (const listener of this.#isolationListeners) listener(before);
   }
 
   /** Adds the names that are in use, and returns what this refresh covers. */
@@ -171,8 +205,10 @@ export class WorkerLiveness {
   /** Returns the workers that are down. Also saves the nodes that are definitely down, if that list has changed. */
   #findDownWorkers(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
     const definitelyDownBefore = this.#health.definitelyDownNodes;
-    const agentsHeardByRouters = () => this.#routerReports.recentlySeenAgents();
-    const down = this.#health.evaluate(agents, nowMs, agentsHeardByRouters);
+    const down = this.#health.evaluate(agents, nowMs, {
+      askRouters: () => this.#routerReports.recentlySeenAgents(),
+      probeVerdictOf: (node) => this.#probes.verdictOf(node),
+    });
     const definitelyDown = this.#health.definitelyDownNodes;
     if (!isDeepStrictEqual(definitelyDownBefore, definitelyDown)) this.#savedDownNodes.save(definitelyDown);
     return down;
@@ -253,6 +289,17 @@ export class WorkerLiveness {
     return !sharesOurName;
   }
 
+  repliesAtApiPort(node: string): boolean {
+    return this.#probes.verdictOf(node) === "replies";
+  }
+
+  /** The hosts that keep their traffic without any gossip, each with when contact was lost, at the latest. */
+  doubtedHosts(): Map<string, number> {
+    const nowMs = this.#daemon.now().monotonicMs;
+    const doubted = this.#health.reach.hostsToProbe.filter((node) => this.stateOf(node) === "doubted");
+    return new Map(doubted.map((node) => [node, this.#health.unreachableSinceMs(node) ?? nowMs]));
+  }
+
   /** Every name that an agent has or had. */
   names(): string[] {
     return [...this.#byWorker.keys()];
@@ -306,7 +353,7 @@ export class WorkerLiveness {
 
   /** Since when this agent has been "cut off": able to reach less than half of its region. Undefined if it is not. */
   get cutOffSinceMs(): number | undefined {
-    return this.#health.minoritySinceMs;
+    return this.#health.reach.minoritySinceMs;
   }
 
   /** Whether this agent is cut off, but knows from the roll call which hosts are up, so its lookups remain usable. */
@@ -314,9 +361,19 @@ export class WorkerLiveness {
     return this.#health.hasRollCall;
   }
 
-  /** Calls the listener when `cutOffSinceMs` or `hasRollCall` changes. */
-  onCutOffChanged(listener: () => void): void {
-    this.#cutOffListeners.add(listener);
+  /** Whether no other host of the region responds, by gossip or at its API port. */
+  get reachesNoPeer(): boolean {
+    return this.#isolation.reachesNoPeer;
+  }
+
+  /** Set after an isolation, until the hosts that this agent declared dead meanwhile have been checked again. */
+  get unverifiedSinceMs(): number | undefined {
+    return this.#health.reach.unverifiedSinceMs;
+  }
+
+  /** Calls the listener when one of the four getters above changes. */
+  onIsolationChanged(listener: (before: Isolation) => void): void {
+    this.#isolationListeners.add(listener);
   }
 }
 

@@ -72,9 +72,12 @@ export class PlacementFinder {
       await snapshotWhenLoaded(view, app, "own");
 
     // 1. This region alone, unless the client wants all regions, or this region is in or just after an outage.
-    const localRegion = isEverywhere ? undefined : this.#usableOwnRegion(app, query);
-    const ownStatus = this.#ownRegionStatus;
-    if (localRegion !== undefined && ownStatus.contact === undefined) {
+    // Only this worker knows which peers it cannot reach, so that knowledge has to correct a router's response too.
+    const mayKnowBetter = !isEverywhere || staleMs() > 0;
+    const here = mayKnowBetter ? this.#usableOwnRegion(app, query) : undefined;
+    const localRegion = isEverywhere && here?.out?.unreached === undefined ? undefined : here;
+    const ownStatus = this.#ownRegionStatus(here);
+    if (!isEverywhere && localRegion !== undefined && ownStatus.contact === undefined) {
       const local = this.#build(app, [localRegion], { complete: false, missing: [] });
       if (await this.#isEnoughLocally(local)) return local;
     }
@@ -95,7 +98,7 @@ export class PlacementFinder {
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
   get mayReuseResponses(): boolean {
     const { appStates } = this.#options;
-    return appStates.trackReplica().may("count-as-current") && this.#ownRegionStatus.contact === undefined;
+    return appStates.trackReplica().may("count-as-current") && this.#ownRegionStatus().contact === undefined;
   }
 
   /**
@@ -215,9 +218,9 @@ export class PlacementFinder {
     return { ...here, ageMs: Math.max(here.ageMs, liveAge(monotonicMs())), source: "kept", grade };
   }
 
-  get #ownRegionStatus(): OutageStatus {
+  #ownRegionStatus(here?: PlacedRegion): OutageStatus {
     const { source } = this.#options;
-    return source.ownOutageLabels(source.link.failure === undefined);
+    return source.ownOutageLabels(source.link.failure === undefined, here);
   }
 
   /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */

@@ -10,7 +10,6 @@ import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
-import { everySeconds } from "@patina/system";
 import { addViewMetrics } from "@patina/telemetry";
 import {
   defaultViewConfig as viewConfig,
@@ -25,7 +24,6 @@ import { connectToRegions, connectToRouters, systemClock as clock, Watches } fro
 import type { AppReader } from "../machines/app-reader.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import { OwnWrites } from "../machines/own-writes.js";
-import { PeerProbe } from "../machines/peer-probe.js";
 import { RegionAppStates } from "../machines/region-app-states.js";
 import { staleMsOf } from "../machines/staleness.js";
 import type { WorkerLiveness } from "../machines/worker-liveness.js";
@@ -73,7 +71,6 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const appStates = new RegionAppStates({ ...options, ownAddress: advertise });
   const writeWaiter = new WriteWaiter(daemon);
   const feed = openRouterFeed(options, appStates, writeWaiter);
-  const probe = new PeerProbe(daemon);
 
   // Add the other regions' apps, which come from a router.
   const source = new WorkerSource({
@@ -83,13 +80,13 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     connect: connectToRouters,
     routers: () => routers.urlsInOrderFor(daemon.nodeId),
     peers: regionPeers(daemon),
-    own: ownRegion(options, appStates, probe),
+    own: ownRegion(options, appStates),
     rules,
     keepMs,
     // These gauges are read only when metrics are scraped, by which time `view` and `watches` below exist.
     onUpdate: addViewMetrics(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
-  reportProblems(options, source, appStates, probe);
+  reportProblems(options, source, appStates);
 
   // Cache the combined results, and stream their changes to clients.
   const view: View = new View({ clock, config: viewConfig, source });
@@ -106,19 +103,14 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 }
 
 /** Notes failures of the link to the routers, and registers the warnings for `patina status`. */
-function reportProblems(
-  options: WorkerViewOptions,
-  source: WorkerSource,
-  appStates: RegionAppStates,
-  probe: PeerProbe,
-): void {
-  const { daemon, routers } = options;
+function reportProblems(options: WorkerViewOptions, source: WorkerSource, appStates: RegionAppStates): void {
+  const { daemon, routers, liveness } = options;
   source.link.onStatusChange(() => {
     if (source.link.failure !== undefined) routers.noteFailure();
   });
   watchUnreachableRouters(daemon, routers, source);
   daemon.watchFinding("oversized-apps", () => appStates.oversizedAppsWarning);
-  watchIsolation(daemon, source, probe);
+  watchIsolation(daemon, source, liveness);
 }
 
 function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSource, view: View): FollowedFile {
@@ -127,11 +119,7 @@ function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSour
 }
 
 /** Gives `WorkerSource` this region's apps, and the facts from which it decides whether to rely on the replica. */
-function ownRegion(
-  { daemon, appReader, liveness, routers }: WorkerViewOptions,
-  appStates: RegionAppStates,
-  probe: PeerProbe,
-): OwnRegion {
+function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, appStates: RegionAppStates): OwnRegion {
   const spellingListeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, appReader, appStates, (name) =>
     spellingListeners.forEach((notify) => notify(name)),
@@ -150,13 +138,12 @@ function ownRegion(
     isSettling: () => daemon.replica.is("settling"),
     prefersOldLists: () => !daemon.replica.may("replace-old-lists"),
     hasRollCall: () => liveness.hasRollCall,
-    reachesNoPeer: () => probe.reachesNone,
+    reachesNoPeer: () => liveness.reachesNoPeer,
     cutOffSinceMs: () => liveness.cutOffSinceMs,
     onChanged: (listener) => {
       // A change in the facts above can affect every app.
-      liveness.onCutOffChanged(() => listener(ALL_APPS));
+      liveness.onIsolationChanged(() => listener(ALL_APPS));
       routers.onWholeFleetChanged(() => listener(ALL_APPS));
-      probe.onChanged(() => listener(ALL_APPS));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
           listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.
@@ -181,21 +168,17 @@ function watchUnreachableRouters(daemon: Daemon, routers: Routers, source: Worke
   daemon.watchFinding("unreachable-routers", text, FAILING_SECONDS);
 }
 
-/**
- * A worker is isolated if it has lost most of its peers, although it can borrow current data from one of them. `probe`
- * then tries the peers' HTTP ports, to tell a blocked gossip port from a broken network.
- */
-function watchIsolation(daemon: Daemon, source: WorkerSource, probe: PeerProbe): void {
+/** A worker is isolated if it has lost most of its peers, although it can borrow current data from one of them. */
+function watchIsolation(daemon: Daemon, source: WorkerSource, liveness: WorkerLiveness): void {
   const { name } = daemon.database.cluster;
   const isIsolated = (): boolean => daemon.replica.is("minority") && source.borrowed.canBorrow;
-  daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
   daemon.watchFinding("isolated-worker", () => {
     if (!isIsolated()) return undefined;
     const hasRouters = source.link.agents().length > 0;
     if (!hasRouters)
       return `this worker gets no gossip from ${name}, so it takes its endpoint lists from a peer's HTTP port`;
-    return probe.reachesNone
-      ? `this worker reaches a router but no other host of ${name}, so it sends its clients to other regions where possible`
+    return liveness.reachesNoPeer
+      ? `this worker reaches a router but no other host of ${name}, so it sends its clients to its own machines, or else to other regions`
       : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its clients stay in ${name}`;
   });
 }
@@ -204,7 +187,7 @@ function watchIsolation(daemon: Daemon, source: WorkerSource, probe: PeerProbe):
 function regionPeers(daemon: Daemon): RegionPeers {
   const { name, generation } = daemon.database.cluster;
   // Behind a closed gossip port, all peers seem dead. They are forgotten in time, and unknown after a restart.
-  let lastKnown = daemon.apisAtLastStop;
+  let lastKnown = [...daemon.apisAtLastStop.values()];
   const apis = (): readonly string[] => {
     const members = daemon.members();
     // Connections are rationed, so the members that are likely to respond come first.

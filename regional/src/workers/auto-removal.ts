@@ -53,8 +53,10 @@ export class AutoRemoval {
     this.#workers = workers;
     this.#routerReports = routerReports;
     this.#absenceTracker = new AbsenceTracker(daemon.database.cluster.generation);
-    // The listener is called both when an isolation begins and when it ends, so the last call records the end.
-    workers.onCutOffChanged(() => (this.#lastIsolatedMs = this.#daemon.now().monotonicMs));
+    // The last change during an isolation is its end.
+    workers.onIsolationChanged((before) => {
+      if (before.cutOffSinceMs !== undefined) this.#lastIsolatedMs = this.#daemon.now().monotonicMs;
+    });
   }
 
   /** Starts writing the due steps, if this agent is the coordinator. Call it every second. */

@@ -85,9 +85,11 @@ function watchRenamed(daemon: HostAgent, workers: WorkerLiveness, availability: 
 function watchUnconfirmed(daemon: HostAgent, availability: MachineAvailability): void {
   const withMachines = new WorkersWithMachines(daemon, availability);
   const text = (): string | undefined => {
-    if (availability.unconfirmed.size === 0) return undefined;
-    const names = withMachines.among(() => [...availability.unconfirmed.keys()]);
-    const causes = [...availability.unconfirmed].flatMap(([worker, cause]) =>
+    // A suspicion ends within seconds, either by itself or in a death, which has its own finding.
+    const unconfirmed = [...availability.unconfirmed].filter(([, cause]) => cause !== "suspected");
+    if (unconfirmed.length === 0) return undefined;
+    const names = withMachines.among(() => unconfirmed.map(([worker]) => worker));
+    const causes = unconfirmed.flatMap(([worker, cause]) =>
       names.includes(worker) ? `${worker} (${UNCONFIRMED_TEXTS[cause]})` : [],
     );
     return causes.length === 0

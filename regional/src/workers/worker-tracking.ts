@@ -3,7 +3,7 @@
  * hosts are up, hold leases, carry out drains and removals, and claim this agent's own worker name. `main.ts` and the
  * simulator each create one `WorkerTracking` per agent, and call `tick` every second.
  */
-import type { HostAgent, SavedDownNodes, RouterReports } from "../machines/host-agent.js";
+import type { HostAgent, RouterReports } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
 import { watchOwnHostFindings, watchWorkerFindings } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
@@ -12,12 +12,11 @@ import { OwnRemovalHandler } from "./own-removal.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
 import { MachineAvailability } from "../machines/machine-availability.js";
-import { WorkerLiveness } from "../machines/worker-liveness.js";
+import { type LivenessSources, WorkerLiveness } from "../machines/worker-liveness.js";
 
-export interface WorkerOptions {
+export interface WorkerOptions extends LivenessSources {
   readonly addressColumn: string;
   readonly routerReports: RouterReports;
-  readonly savedDownNodes: SavedDownNodes;
 }
 
 export class WorkerTracking {
@@ -30,14 +29,18 @@ export class WorkerTracking {
   readonly #ownRemoval: OwnRemovalHandler;
   readonly #autoRemoval: AutoRemoval;
 
-  constructor(daemon: HostAgent, { addressColumn, routerReports, savedDownNodes }: WorkerOptions) {
-    this.workers = new WorkerLiveness(daemon, routerReports, savedDownNodes);
-    daemon.watchMinority(() => this.workers.cutOffSinceMs !== undefined);
+  constructor(daemon: HostAgent, options: WorkerOptions) {
+    const { addressColumn, routerReports } = options;
+    this.workers = new WorkerLiveness(daemon, options);
+    daemon.watchReach({
+      isInMinority: () => this.workers.cutOffSinceMs !== undefined,
+      unverifiedSinceMs: () => this.workers.unverifiedSinceMs,
+    });
     // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
     // before any endpoint list shows its possibly outdated rows. It never runs before `#unconfirmed` is assigned.
     this.workers.onChanged(() => this.#unconfirmed.refresh());
     this.availability = new MachineAvailability(daemon, this.workers, addressColumn);
-    this.#unconfirmed = new UnconfirmedWorkers(daemon, this.availability);
+    this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.availability);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.availability);
     this.registrars = new OwnRegistrars(daemon, {
       isUp: (worker) => this.workers.reachableNodesOf(worker).length > 0,
@@ -51,11 +54,6 @@ export class WorkerTracking {
     this.availability.onChanged(() => queueMicrotask(() => this.ownName.tick()));
     daemon.onEvent(({ kind }) => {
       if (kind === "synced") queueMicrotask(() => this.ownName.tick());
-    });
-    // A returning worker has already waited up to a second to be measured, and must not wait for a tick as well.
-    daemon.onEvent((event) => {
-      const hasCaughtUp = event.kind === "freshness" && event.freshness.late.size < event.before.late.size;
-      if (hasCaughtUp) this.#unconfirmed.refresh();
     });
     daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));

@@ -118,10 +118,10 @@ test("an agent that crashes twice is not flapping", async () => {
   expect(demotions.filter((it) => it.startsWith("b"))).toEqual([]);
 });
 
-test.each(SEEDS)(
-  "hosts that were declared dead stay out when most of the region has died, with seed %i",
-  async (seed) => {
-    const options = { seed, hosts: 5 };
+test.each(SEEDS.flatMap((seed) => [false, true].map((areProbesInconclusive) => ({ seed, areProbesInconclusive }))))(
+  "hosts that were declared dead stay out when most of the region has died, with %j",
+  async (drawn) => {
+    const options = { ...drawn, hosts: 5 };
     const { lists } = await play("firewall; wait 35s; heal; wait 9s", "crash c d e; wait 100s", "a", options);
     expect(lists.at(-1)).toBe("a1 b1");
     const counts = lists.map((it) => it.match(/[cde]/g)?.length ?? 0);

@@ -4,6 +4,7 @@
  */
 import { asAppError, assert, must, type RowWrite, type Write } from "@patina/base";
 import { WHOLE_REGION } from "@patina/endpoints";
+import type { Direction } from "../plan/fault.js";
 import { PERFECT_NETWORK } from "../plan/plan.js";
 import { HostWorld, type SimHost } from "./host-world.js";
 import { Invariants, type Truth, type TrueMachine } from "./invariants.js";
@@ -13,6 +14,7 @@ export interface HistoryOptions {
   readonly seed?: number;
   readonly hosts?: number;
   readonly routers?: number;
+  readonly areProbesInconclusive?: boolean;
 }
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
@@ -44,8 +46,9 @@ export class HostHistory {
   readonly #booted = new Set<SimHost>();
   readonly #registrars = new SimRegistrars();
 
-  private constructor({ seed = 1, routers = 1 }: HistoryOptions) {
+  private constructor({ seed = 1, routers = 1, areProbesInconclusive = false }: HistoryOptions) {
     this.world = new HostWorld(seed, routers);
+    this.world.areProbesInconclusive = areProbesInconclusive;
     this.invariants = new Invariants(this.world, this.truth);
     this.world.onSecond = () => {
       this.#schedule();
@@ -87,7 +90,9 @@ export class HostHistory {
     const [word = ""] = words;
     if (verb === "wait") await this.#wait(word);
     else if (verb === "add") return this.#mayJoin(0) && this.#join(undefined, 0);
-    else if (["heal", "firewall", "router", "slow"].includes(verb)) this.#changeNetwork(verb, words);
+    else if (verb === "block" || verb === "deafen") this.#block(verb, words);
+    else if (verb === "pause") this.world.pause(this.host(word), Number.parseInt(words[1] ?? "") * 1000);
+    else if (["heal", "firewall", "router", "slow", "lossy"].includes(verb)) this.#changeNetwork(verb, words);
     else {
       const hosts = words.flatMap((id) => this.world.hosts.filter((host) => host.id === id));
       if (hosts.length < words.length) return false;
@@ -114,14 +119,27 @@ export class HostHistory {
   #changeNetwork(verb: string, [index = "0", sides = ""]: readonly string[]): void {
     const { hosts, routers, network } = this.world;
     if (verb === "slow") network.conditions = SLOW;
+    else if (verb === "lossy") network.conditions = { ...PERFECT_NETWORK, lossProbability: 0.1 };
     else if (verb === "router")
       must(routers.all[Number(index)], "a router").sides = sides.match(/\d/g)?.map(Number) ?? [];
     else {
       for (const host of hosts) host.side = verb === "heal" ? 0 : host.index;
+      if (verb === "heal") this.world.blocked = [];
+      for (const host of hosts) host.apiSide = 0;
       for (const router of routers.all) router.sides = verb === "heal" ? [0] : "all";
       routers.areLinked = true;
     }
     this.world.rewire();
+  }
+
+  /** `block b c` closes gossip between two hosts, and `deafen b` drops all gossip on its way to one host. */
+  #block(verb: string, ids: readonly string[]): void {
+    const { world } = this;
+    const [one = 0, other = 0] = ids.map((id) => this.host(id).index);
+    const senders = verb === "block" ? [other] : world.hosts.map(({ index }) => index);
+    const toOne = senders.map((from): Direction => [from, one]);
+    world.blocked = [...world.blocked, ...toOne, ...(verb === "block" ? [[one, other] as const] : [])];
+    world.rewire();
   }
 
   async #act(verb: string, host: SimHost): Promise<boolean> {
@@ -177,6 +195,7 @@ export class HostHistory {
     const [first, second] = routers.all;
     if (isSite && (first === undefined || second === undefined)) return false;
     host.side = isSite || host.side === 0 ? 1 : 0;
+    host.apiSide = host.side;
     if (isSite && first && second) [first.sides, second.sides, routers.areLinked] = [[0], [1], false];
     this.world.rewire();
     return true;

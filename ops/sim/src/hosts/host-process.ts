@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import {
   AppError,
   type Now,
+  type ReachSignals,
   type ReplicaState,
   replicaStateOf,
   type Rng,
@@ -10,7 +11,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import { defaultEndpointRules, listMachines } from "@patina/endpoints";
+import { type AskHost, defaultEndpointRules, listMachines } from "@patina/endpoints";
 import { type FindingName, severityOf } from "@patina/health";
 import type { Member } from "@patina/membership";
 import { type HostAgent, SCHEMA_FILES, type RouterReports, WorkerTracking } from "@patina/regional/hosts";
@@ -41,6 +42,7 @@ export interface HostProcessOptions {
   readonly rng: Rng;
   readonly now: () => Now;
   readonly witness: RouterReports;
+  readonly askHost: AskHost;
   /** Gives an input to this process, after the present one. */
   readonly give: (input: NodeInput) => void;
 }
@@ -91,11 +93,11 @@ export class HostProcess implements HostAgent {
   readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
   #assertMayWrite: (write: Write) => void = () => undefined;
   #unreadyReasons: () => readonly string[] = () => [];
-  #isInMinority = (): boolean => false;
+  #reach: ReachSignals = { isInMinority: () => false, unverifiedSinceMs: () => undefined };
   #tickets = 0;
 
   constructor(options: HostProcessOptions) {
-    const { disk, worker, address, seeds, rng, now, witness } = options;
+    const { disk, worker, address, seeds, rng, now, witness, askHost } = options;
     const { path, nodeId, remembered } = disk;
     this.#options = options;
     [this.nodeId, this.now] = [nodeId, now];
@@ -114,10 +116,18 @@ export class HostProcess implements HostAgent {
     const self = { nodeId, boot: now().wallMs, address, meta: { api: address } };
     const [database, config] = [this.database, defaultAgentConfig];
     this.agent = new SingleThread({ cluster, self, seeds, remembered, database, config, rng: rng.fork() });
-    const isInMinority = (): boolean => this.#isInMinority();
-    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.agent, database, isInMinority }));
+    const reach: ReachSignals = {
+      isInMinority: () => this.#reach.isInMinority(),
+      unverifiedSinceMs: () => this.#reach.unverifiedSinceMs(),
+    };
+    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.agent, database, ...reach }));
     const savedDownNodes = { read: () => disk.silent, save: (nodes: readonly string[]) => void (disk.silent = nodes) };
-    this.parts = new WorkerTracking(this, { addressColumn: "address", routerReports: witness, savedDownNodes });
+    this.parts = new WorkerTracking(this, {
+      addressColumn: "address",
+      routerReports: witness,
+      askHost,
+      savedDownNodes,
+    });
   }
 
   get isContested(): boolean {
@@ -205,8 +215,12 @@ export class HostProcess implements HostAgent {
     this.#unreadyReasons = reasons;
   }
 
-  watchMinority(isInMinority: () => boolean): void {
-    this.#isInMinority = isInMinority;
+  watchReach(signals: ReachSignals): void {
+    this.#reach = signals;
+  }
+
+  recheckMembers(nodes: readonly string[]): void {
+    this.#options.give({ kind: "recheck", nodes });
   }
 
   close(): void {

@@ -2,13 +2,14 @@
 import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Now, Rng } from "@patina/base";
-import { ROLL_CALL } from "@patina/endpoints";
+import { type AskHost, HOST_PROBES, ROLL_CALL } from "@patina/endpoints";
 import type { NodeEffect, NodeInput } from "@patina/replication";
 import { emptyDatabase } from "../machine/empty-database.js";
 import { addressOf, hexDigits, indexOfAddress } from "../machine/machine.js";
 import { SCRATCH_DIR } from "../machine/scratch.js";
 import { Streams } from "../network/streams.js";
 import { VirtualNetwork } from "../network/virtual-network.js";
+import type { Direction } from "../plan/fault.js";
 import { PERFECT_NETWORK } from "../plan/plan.js";
 import { EventQueue } from "../world/event-queue.js";
 import { type HostDisk, HostProcess, REGION_SCHEMA } from "./host-process.js";
@@ -21,7 +22,12 @@ export interface SimHost {
   readonly worker: string;
   readonly address: string;
   readonly disk: HostDisk;
+  /** Hosts gossip only with those on their own side. */
   side: number;
+  /** The same for the API port. It differs from `side` behind a firewall that blocks only gossip. */
+  apiSide: number;
+  /** Its process handles nothing until this time, as if its virtual machine were suspended. */
+  pausedUntilMs?: number;
   /** Its datagrams arrive, and nothing that it sends over a stream does, much as behind a wrong MTU. */
   isStalled?: boolean;
   /** Counts its processes. Inputs for an earlier one are dropped. */
@@ -31,6 +37,7 @@ export interface SimHost {
 
 const EPOCH_MS = 1_800_000_000_000;
 const HEARTBEAT_SECONDS = 5;
+const PROBE_MS = 5;
 /** The longest chain of promises between an outcome and the next write. */
 const PROMISE_TURNS = 30;
 
@@ -38,6 +45,10 @@ export class HostWorld {
   readonly hosts: SimHost[] = [];
   readonly routers: SimRouters;
   readonly network: VirtualNetwork;
+  /** The directions in which gossip is blocked between hosts of one side. */
+  blocked: readonly Direction[] = [];
+  /** Probes of the API port prove nothing, as if the region were too large for them. */
+  areProbesInconclusive = false;
   /** Runs after each second. */
   onSecond: () => void = () => undefined;
   readonly #rng: Rng;
@@ -83,6 +94,7 @@ export class HostWorld {
       address: addressOf(index),
       disk,
       side,
+      apiSide: this.hosts.find((it) => it.side === side)?.apiSide ?? side,
       life: 0,
       process: undefined,
     };
@@ -98,10 +110,29 @@ export class HostWorld {
     const witness = new SimWitness(() => this.nowMs);
     const seeds = seedHosts.flatMap((it) => (it === host ? [] : it.address));
     const give = (input: NodeInput): void => this.#deliver(index, life, this.#queueMs, input);
-    host.process = new HostProcess({ disk, worker, address, seeds, rng: this.#rng.fork(), now, witness, give });
+    const [rng, askHost] = [this.#rng.fork(), this.#probesOf(host)];
+    host.process = new HostProcess({ disk, worker, address, seeds, rng, now, witness, askHost, give });
     this.#witnesses.set(host.process, witness);
     this.#handle(host, { kind: "start" });
     host.process.parts.start();
+  }
+
+  #probesOf(host: SimHost): AskHost {
+    return (node, onResult) => {
+      const isReached = (it: SimHost): boolean => it.apiSide === host.apiSide && !this.#isPaused(it);
+      const target = this.running.find((it) => it !== host && it.disk.nodeId === node && isReached(it));
+      if (this.areProbesInconclusive) this.after(host, PROBE_MS, () => onResult("inconclusive"));
+      else if (target === undefined) this.after(host, HOST_PROBES.timeoutMs, () => onResult("failed"));
+      else this.after(host, PROBE_MS, () => onResult("replied"));
+    };
+  }
+
+  pause(host: SimHost, ms: number): void {
+    host.pausedUntilMs = this.#queueMs + ms;
+  }
+
+  #isPaused({ pausedUntilMs = 0 }: SimHost): boolean {
+    return this.#queueMs < pausedUntilMs;
   }
 
   /** With `isOrderly` the agent says goodbye. Otherwise its host loses power, and the others hear nothing. */
@@ -118,7 +149,7 @@ export class HostWorld {
     const pairs = this.hosts.flatMap((a) =>
       this.hosts.flatMap((b) => (a.side === b.side ? [] : [[a.index, b.index] as const])),
     );
-    this.network.partition(pairs);
+    this.network.partition([...pairs, ...this.blocked]);
     this.#streams.breakParted(this.#queueMs);
   }
 
@@ -151,6 +182,13 @@ export class HostWorld {
     return () => void (isCancelled = true);
   }
 
+  every(ms: number, run: () => void): void {
+    this.#queue.push(this.#queueMs + ms, () => {
+      run();
+      this.every(ms, run);
+    });
+  }
+
   skip(ms: number): void {
     this.#skippedMs += ms;
   }
@@ -164,7 +202,7 @@ export class HostWorld {
     this.#queue.push(second * 1000, () => {
       const { running, routers } = this;
       if (second % HEARTBEAT_SECONDS === 0) routers.beat(running, this.nowMs);
-      for (const host of running) {
+      for (const host of running.filter((it) => !this.#isPaused(it))) {
         if ((second * 1000) % ROLL_CALL.askEveryMs === 0)
           this.#witnesses.get(host.process)?.ask(routers.reaching(host.side), host);
         host.process.parts.tick();
@@ -178,7 +216,9 @@ export class HostWorld {
   #deliver(index: number, life: number, atMs: number, input: NodeInput, isStillOpen?: () => boolean): void {
     this.#queue.push(atMs, () => {
       const host = this.hosts[index];
-      if (host?.life === life && isStillOpen?.() !== false) this.#handle(host, input);
+      if (host?.life !== life) return;
+      if (this.#isPaused(host)) this.#deliver(index, life, host.pausedUntilMs ?? 0, input, isStillOpen);
+      else if (isStillOpen?.() !== false) this.#handle(host, input);
     });
   }
 

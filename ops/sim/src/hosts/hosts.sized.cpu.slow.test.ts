@@ -62,10 +62,15 @@ test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
     "half of a region stays out when a third host goes",
     "router 0 -; crash c d; wait 2m; crash b; wait 2m",
     "a",
-    { passing: ["a1", "b1"] },
+    { passing: ["a1"] },
     { hosts: 4 },
   ],
-  ["a host that is cut off from all keeps its list", "cut a; wait 2d", "a", { passing: ["a1", "b1", "c1"] }],
+  [
+    "a host that is cut off from all prefers its own machine, and keeps all rows",
+    "cut a; wait 2d",
+    "a",
+    { passing: ["a1"], rows: ["a1", "b1", "c1"] },
+  ],
   ["gossip is closed at every host", "firewall; wait 2d", "a", { passing: ["a1", "b1", "c1", "d1", "e1"] }, FIVE],
   [
     "gossip is closed host by host",
@@ -153,6 +158,22 @@ test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
   ["a stopped agent's machines leave after a minute", "stop b; wait 65s", "a", { passing: ["a1", "c1"] }],
 ])("%s", async (_, steps, at, outcome, options) => {
   expect(await after(steps, at, options)).toMatchObject(outcome);
+});
+
+test.each<[string, string, string[], number?]>([
+  ["the roll call hides dead hosts", "crash b c; wait 2m", ["a1"]],
+  ["they stay out without the router", "crash b c; wait 2m; router 0 -; wait 2m", ["a1"]],
+  [
+    "half of a region stays out when a third host goes",
+    "router 0 -; crash c d; wait 2m; crash b; wait 2m",
+    ["a1", "b1"],
+    4,
+  ],
+  ["a host that is cut off from all keeps its list", "cut a; wait 2m", ["a1", "b1", "c1"]],
+  ["the roll call keeps hosts behind a firewall", "firewall; wait 2m", ["a1", "b1", "c1"]],
+  ["it brings back hosts that were hidden", "cut a; router 0 1; wait 2m; firewall; wait 2m", ["a1", "b1", "c1"]],
+])("if probes of the API port prove nothing, %s", async (_, steps, passing, hosts = 3) => {
+  expect(await after(steps, "a", { hosts, areProbesInconclusive: true })).toMatchObject({ passing });
 });
 
 test.each<[string, string, string, Partial<Outcome>]>([

@@ -119,9 +119,10 @@ export class Invariants {
     }
   }
 
-  /** It hears neither half of its region nor a router, so it keeps what passed. */
+  /** It hears neither half of its region nor a router, and its probes prove nothing, so it keeps what passed. */
   #isBlind({ process, side }: Agent): boolean {
-    return process.isMinority && this.#world.routers.reaching(side).length === 0;
+    const { areProbesInconclusive, routers } = this.#world;
+    return process.isMinority && areProbesInconclusive && routers.reaching(side).length === 0;
   }
 
   #checkMachine(agent: Agent, machine: TrueMachine, passes: boolean): void {
@@ -149,7 +150,12 @@ export class Invariants {
       this.violated("reported", `status passes, and ${id} gets no traffic`);
   }
 
-  #checkAcrossCut({ id: at, process, side }: Agent, { id, host }: TrueMachine, passes: boolean, hasRow: boolean): void {
+  #checkAcrossCut(
+    { id: at, process, side, apiSide }: Agent,
+    { id, host }: TrueMachine,
+    passes: boolean,
+    hasRow: boolean,
+  ): void {
     const { routers } = this.#world;
     const { members, orders } = process.database;
     const absenceIn = orders.of(host.worker)[`absence/${host.disk.nodeId}`]?.detail;
@@ -165,7 +171,11 @@ export class Invariants {
     const isHeld = Object.keys(orders.of(host.worker)).some((kind) => kind === "drain" || kind === "shutdown");
     const isOnlyName = this.#world.hosts.every((it) => it === host || it.worker !== host.worker);
     const isDue = process.isMinority && host.process?.isMinority === true && shareRouter && isUnrecorded && isOnlyName;
-    if (isDue && hasRow && !isHeld && !passes)
-      this.violated("served", `${at} hides ${id}, although a router hears its host`);
+    if (!hasRow || isHeld || passes) return;
+    if (isDue) this.violated("served", `${at} hides ${id}, although a router hears its host`);
+    const isProbed =
+      process.isMinority && !this.#world.areProbesInconclusive && members.roster().includes(host.disk.nodeId);
+    if (isProbed && apiSide === host.apiSide && isOnlyName)
+      this.violated("served", `${at} hides ${id}, although its host replies at the API port`);
   }
 }

@@ -30,7 +30,7 @@ export async function playRandomHistory(seed: number): Promise<{ history: string
   const rng = new Rng(seed);
   const pick = <T>(all: readonly T[]): T => must(rng.pick(all), "a choice");
   const [theme, length] = [pick(THEMES), 3 + rng.below(7)];
-  const options = { seed, hosts: 2 + rng.below(4), routers: 1 + rng.below(2) };
+  const options = { seed, hosts: 2 + rng.below(4), routers: 1 + rng.below(2), areProbesInconclusive: seed % 4 === 0 };
   return HostHistory.with(options, async (history) => {
     const steps: string[] = [];
     const wordsFor = (verb: string): string[] => {

@@ -244,6 +244,7 @@ export class MembershipCluster {
       case "outlived":
       case "forgotten":
       case "fitness":
+      case "silence":
       case "slowdown":
         return;
     }

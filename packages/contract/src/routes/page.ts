@@ -41,7 +41,7 @@ const reportFields = () => {
       .string()
       .optional()
       .describe(
-        "How lookups treat an absent worker's machines: `listed`, `doubted` (listed, because too few hosts are left to confirm the failure), `avoided`, `last-resort` or `none`. Missing if that is unknown.",
+        "How lookups treat an absent worker's machines: `listed`, `doubted` (listed, because the host may be running behind a closed gossip port), `avoided`, `last-resort` or `none`. Missing if that is unknown.",
       ),
   });
   return {

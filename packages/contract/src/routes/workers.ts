@@ -69,7 +69,7 @@ const workerFields = () => ({
   avoided: z
     .string()
     .optional()
-    .describe("Why endpoint lists prefer the region's other machines: `late`, `returning` or `flapping`."),
+    .describe("Why endpoint lists prefer the region's other machines: `suspected`, `late`, `returning` or `flapping`."),
   registrars: z
     .record(z.string(), z.enum(["running", "silent"]))
     .describe("The leases of its registrars and schedulers."),

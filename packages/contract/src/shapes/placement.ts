@@ -39,6 +39,14 @@ const out = named("Out", () =>
         .describe(
           "Running workers that are avoided in favour of the region's other machines, each with the cause: `late`, `returning` or `flapping`.",
         ),
+      suspected: strings()
+        .optional()
+        .describe("Workers that are avoided in the same way because they have just stopped responding."),
+      unreached: strings()
+        .optional()
+        .describe(
+          "Workers that are down only in the view of an agent without a majority. Their traffic stays in the region.",
+        ),
       checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
     })
     .describe("Why machines get no traffic. `endpoints` takes it into account."),

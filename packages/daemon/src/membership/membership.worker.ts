@@ -65,7 +65,7 @@ async function start(): Promise<void> {
 }
 
 function onCommand(message: ToMembership): void {
-  if (message.kind === "unreachable" || message.kind === "call") step(message);
+  if (message.kind === "unreachable" || message.kind === "call" || message.kind === "recheck") step(message);
   else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
   else if (message.kind === "revoked") datagrams?.blockRevokedMembers(message.nodes);
   else if (message.kind === "round-trips") postToMain({ kind: "round-trips", byNode: membership.roundTripsMs() });

@@ -35,6 +35,8 @@ export type ToMembership =
   | { readonly kind: "unreachable"; readonly node: NodeId }
   /** Contact this address, at which a member may be listening. */
   | { readonly kind: "call"; readonly address: string }
+  /** Probe these suspected or dead members again. */
+  | { readonly kind: "recheck"; readonly nodes: readonly NodeId[] }
   /** Use these keys from now on. */
   | { readonly kind: "keys"; readonly keyring: Keyring }
   | { readonly kind: "revoked"; readonly nodes: readonly NodeId[] }

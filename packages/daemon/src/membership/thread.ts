@@ -77,9 +77,9 @@ export class MembershipThread {
 
   /**
    * Tells the thread that a member's host has refused a connection (`unreachable`), or asks it to contact an address
-   * that a router has named (`call`).
+   * that a router has named (`call`) or to probe members again (`recheck`).
    */
-  tell(message: Extract<ToMembership, { kind: "unreachable" | "call" }>): void {
+  tell(message: Extract<ToMembership, { kind: "unreachable" | "call" | "recheck" }>): void {
     this.#post(message);
   }
 

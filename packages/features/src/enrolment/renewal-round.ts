@@ -85,7 +85,10 @@ export class RenewalRounds {
   async #signersOfMembers(): Promise<string[]> {
     const { credentials } = await this.#readOwnKeys();
     if (systemNow().wallMs < credentials.expiresMs) return [];
-    const memberUrls = new Set([...this.#daemon.apisAtLastStop, ...this.#daemon.members().map(({ meta }) => meta.api)]);
+    const memberUrls = new Set([
+      ...this.#daemon.apisAtLastStop.values(),
+      ...this.#daemon.members().map(({ meta }) => meta.api),
+    ]);
     const apis = [...memberUrls].filter((api) => URL.parse(api)?.protocol === "https:");
     const sampledUrls = this.#rng.shuffle(apis).slice(0, MEMBERS_MAX);
     return (

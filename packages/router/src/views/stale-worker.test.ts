@@ -169,6 +169,7 @@ test.each<[string, RegionPart, readonly InstanceRow[], string, string]>([
   const knowledge = { worker: "self", rules: defaultEndpointRules, own: partOf(own) };
   const { machines: instances, ...part } = withLocalCorrections(told, {
     ...knowledge,
+    reachesNoPeer: false,
     hasWritten: (id) => id === written,
   });
   const regions = [
@@ -179,10 +180,26 @@ test.each<[string, RegionPart, readonly InstanceRow[], string, string]>([
   );
 });
 
+test("a worker that its region suspects keeps its own machines, and still avoids other suspects", () => {
+  const told = partOf([row("own", "self"), row("other")], { out: { suspected: ["self", "other"] } });
+  const knowledge = { worker: "self", rules: defaultEndpointRules, own: told, hasWritten: () => false };
+  expect(withLocalCorrections(told, { ...knowledge, reachesNoPeer: false }).out).toEqual({ suspected: ["other"] });
+});
+
+test.each([
+  ["prefers its own machine", "started", { other: "dead" }],
+  ["hides none of them if its own machine is stopped", "stopped", {}],
+])("a worker that reaches none of its peers %s", (_, state, down) => {
+  const told = partOf([row("own", "self", state), row("other")], { hosts: { worker: { self: "dead" } } });
+  const knowledge = { worker: "self", rules: defaultEndpointRules, own: partOf([]), hasWritten: () => false };
+  const { hosts, out } = withLocalCorrections(told, { ...knowledge, reachesNoPeer: true });
+  expect([hosts, out?.unreached ?? []]).toEqual([{ worker: down }, Object.keys(down)]);
+});
+
 test("a worker that its region finds late, but not dead, applies the expiries and renewals of its own leases", () => {
   const machines = [row("self/file/web", "self"), row("self/docker/web", "self"), row("other/file/web")];
   const told = partOf(machines, { late_workers: ["self"], out: { registrars: ["other/file/", "self/docker/"] } });
   const own = partOf(machines, { out: { registrars: ["self/file/"] } });
-  const knowledge = { worker: "self", rules: defaultEndpointRules, own, hasWritten: () => false };
+  const knowledge = { worker: "self", rules: defaultEndpointRules, own, hasWritten: () => false, reachesNoPeer: false };
   expect(withLocalCorrections(told, knowledge).out?.registrars).toEqual(["other/file/", "self/file/"]);
 });

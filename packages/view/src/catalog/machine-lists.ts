@@ -13,7 +13,10 @@ import type { CatalogApps } from "./catalog-apps.js";
 import type { CatalogRegion } from "./catalog-region.js";
 import type { AppInRegion } from "./region-reader.js";
 
-/** The filter that the caller will apply to the list, such as a tag. Here it only affects health, as `get` explains. */
+/**
+ * The filter that the caller will apply to the list, such as a tag. Here it only affects health, as `get` explains.
+ * The catalog's clients see the tags, so one without a filter may still select by them.
+ */
 type CallerFilter = (row: MachineRow) => boolean;
 
 interface ListOptions {
@@ -56,7 +59,7 @@ export class MachineLists {
 
   /** Builds the list, sorted by region and id, because Traefik matches the entries of two responses by position. */
   #build(byRegion: readonly AppInRegion[], filter?: CallerFilter, onlyRegion?: string): ListedMachine[] {
-    return listMachines(byRegion, this.#options.rules, onlyRegion, filter)
+    return listMachines(byRegion, this.#options.rules, onlyRegion, filter ?? "own-tags")
       .filter((it) => this.#regions.has(it.region)) // A machine may have moved to a region outside the catalog.
       .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
   }

@@ -6,6 +6,7 @@
  * The rest of the relayed state stays unchanged. Drains, removals and other workers' claims to a machine therefore
  * apply even if the worker's replica lacks them.
  */
+import { assessRow, healthOfRow } from "@patina/endpoints";
 import type { RegionPart as AppState } from "../wire/messages.js";
 import { withOwnLeases } from "./own-leases.js";
 import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
@@ -24,8 +25,11 @@ export function withLocalCorrections(relayed: AppState, knowledge: LocalKnowledg
   // 3. A lease's expiry is a write too, so the worker's replica decides while its writes do not reach the region.
   if (isWronglyDown || relayed.late_workers?.includes(worker) === true) state = withOwnLeases(state, worker, inReplica);
 
-  // 4. The region may warn that it lacks the worker's latest writes. They have now been added, so remove the warning.
-  return withoutMissingWritesWarning(state, worker);
+  // 4. The region may suspect the worker, or warn that it lacks the latest writes, which have now been added.
+  state = withWorkerConfirmed(state, worker);
+
+  // 5. If the worker reaches none of its peers, its clients probably cannot reach their machines either.
+  return knowledge.reachesNoPeer ? withPeersUnreached(state, worker, knowledge) : state;
 }
 
 /** `hosts` lists the workers that are down under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
@@ -51,12 +55,30 @@ function withWorkerUp(state: AppState, worker: string): AppState {
   return { ...state, hosts: Object.fromEntries(stillDown) };
 }
 
-function withoutMissingWritesWarning(state: AppState, worker: string): AppState {
-  const { unconfirmed: warningsByWorker = {}, ...otherReasons } = state.out ?? {};
-  if (!Object.hasOwn(warningsByWorker, worker)) return state;
-  const remaining = Object.entries(warningsByWorker).filter(([name]) => name !== worker);
-  if (remaining.length === 0) return { ...state, out: otherReasons };
-  return { ...state, out: { ...otherReasons, unconfirmed: Object.fromEntries(remaining) } };
+function withWorkerConfirmed(state: AppState, worker: string): AppState {
+  const { unconfirmed = {}, suspected = [], ...otherReasons } = state.out ?? {};
+  if (!Object.hasOwn(unconfirmed, worker) && !suspected.includes(worker)) return state;
+  const [stillUnconfirmed, stillSuspected] = [withoutKey(unconfirmed, worker), suspected.filter((it) => it !== worker)];
+  const out = {
+    ...otherReasons,
+    ...(Object.keys(stillUnconfirmed).length > 0 && { unconfirmed: stillUnconfirmed }),
+    ...(stillSuspected.length > 0 && { suspected: stillSuspected }),
+  };
+  return { ...state, out };
+}
+
+/** Marks the other workers as down, if this worker has a healthy machine. `OwnOutage` deals with the other apps. */
+function withPeersUnreached(state: AppState, worker: string, { rules }: LocalKnowledge): AppState {
+  const { machines, hosts = {}, out } = state;
+  const region = { region: "", instances: machines, hosts, ...(out && { out }) };
+  const rows = machines.map((row) => ({ row, ...assessRow(row, hosts, out, rules) }));
+  const runsHere = rows.some((it) => it.worker === worker && healthOfRow(region, it.row, rules) === "passing");
+  if (!runsHere) return state;
+  const peers = new Set(rows.flatMap((it) => (it.worker === worker ? [] : (it.worker ?? []))));
+  const unreached = [...peers].filter((peer) => !isListedAsDown(state, peer));
+  const asDead = Object.fromEntries(unreached.map((peer) => [peer, "dead" as const]));
+  const nowDown = Object.entries(hosts).map(([column, down]) => [column, { ...down, ...asDead }] as const);
+  return { ...state, hosts: Object.fromEntries(nowDown), out: { ...out, unreached } };
 }
 
 function withoutKey<T>(record: Readonly<Record<string, T>>, key: string): Record<string, T> {

@@ -68,6 +68,7 @@ export class BorrowedRegion {
   #cancelCheck: Cancel | undefined;
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
+  #reachesNoPeer = false;
   #isClosed = false;
   #openedMs = -Infinity;
 
@@ -141,7 +142,13 @@ export class BorrowedRegion {
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isWorkerOutOfService
       ? lent
-      : withLocalCorrections(lent, { worker: own.worker, rules, own: stateInReplica, hasWritten });
+      : withLocalCorrections(lent, {
+          worker: own.worker,
+          rules,
+          own: stateInReplica,
+          hasWritten,
+          reachesNoPeer: this.#reachesNoPeer,
+        });
     const includesReplicaData = part !== lent; // If nothing needed correcting, the two are the same object.
 
     // The result is as stale as the worst source that went into it.
@@ -192,13 +199,18 @@ export class BorrowedRegion {
     // stale, subscriptions would only add load to the lender.
     if (this.#link?.isCurrent === true)
       for (const app of this.#holdCounts.keys()) this.#link.subscribe(app, WHOLE_ROWS);
-    const wasOutOfService = this.#isWorkerOutOfService;
-    this.#isWorkerOutOfService = this.#isListedAsOutOfService();
+    const [isOutOfService, reachesNoPeer] = [
+      this.#isListedAsOutOfService(),
+      this.#options.own.reachesNoPeer?.() === true,
+    ];
+    const affectsAllApps = isOutOfService !== this.#isWorkerOutOfService || reachesNoPeer !== this.#reachesNoPeer;
+    this.#isWorkerOutOfService = isOutOfService;
+    this.#reachesNoPeer = reachesNoPeer;
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
     for (const app of apps) {
       const hasNewStatus = this.#updateStatus(app);
-      if (hasNewStatus || this.#isWorkerOutOfService !== wasOutOfService) this.#notify(app);
+      if (hasNewStatus || affectsAllApps) this.#notify(app);
     }
   }
 

@@ -3,7 +3,7 @@
  * clients to that region. The routers see the region from outside, and help to tell these cases apart:
  *
  *   the region is intact, and only this worker's gossip is blocked     use the region as usual
- *   the region is intact, but this worker reaches it on no port        `lost`
+ *   the region is intact, but this worker reaches it on no port        `lost`, unless the app has a machine on this worker
  *   most hosts seem to be down, and the routers list the survivors     `minority`
  *   most hosts seem to be down, and the survivors are unknown          `lost`
  *
@@ -40,14 +40,16 @@ export class OwnOutage {
 
   /**
    * Returns the region's labels, or `{}` if clients should use the region as usual. A worker that is not cut off always
-   * gets `{}` without a separate check, because `hasRollCall` is then false and `lostAtMs` is Infinity.
+   * gets `{}` without a separate check, because `hasRollCall` is then false and `lostAtMs` is Infinity. `here` is
+   * the app's entry for the region.
    */
-  labels(hearsRouter: boolean): OutageLabels {
+  labels(hearsRouter: boolean, here?: PlacedRegion): OutageLabels {
     const routerSeesIntactRegion = this.#seenByRouter.canBorrow;
     if (routerSeesIntactRegion) {
       // If only gossip is blocked, the worker's proxies still reach the region's machines.
       const areAllPortsBlocked = this.#seenLocally.reachesNoPeer?.() === true;
-      if (!areAllPortsBlocked) return {};
+      const usesOwnMachines = here?.out?.unreached !== undefined;
+      if (!areAllPortsBlocked || usesOwnMachines) return {};
     } else {
       const routersListSurvivors = this.#seenLocally.hasRollCall?.() === true;
       if (routersListSurvivors) return AS_MINORITY;

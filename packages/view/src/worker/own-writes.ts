@@ -14,6 +14,8 @@ export interface LocalKnowledge {
   readonly own: RegionPart | undefined;
   /** Whether the worker has written this machine since its replica became stale. */
   readonly hasWritten: (id: string) => boolean;
+  /** No other host of the region responds to the worker on any port. */
+  readonly reachesNoPeer: boolean;
 }
 
 /** Returns the relayed state with the worker's writes applied, or the same `relayed` object if they change nothing. */

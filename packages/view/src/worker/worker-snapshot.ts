@@ -65,7 +65,8 @@ function listRegions(
   { replica, outage, locations }: ThisWorker,
   isRouterConnected: boolean,
 ) {
-  const labels = outage.labels(isRouterConnected); // Normally `{}`, and `{ contact: "lost" }` for a lost region.
+  // The labels are normally `{}`, and `{ contact: "lost" }` for a lost region.
+  const labels = outage.labels(isRouterConnected, local.here);
   const unsorted = local.here === undefined ? [...others.regions] : [{ ...local.here, ...labels }, ...others.regions];
   const sorted = nearestFirst(unsorted, replica.name, (region) => locations.get(region));
   if (isRouterConnected) return sorted;

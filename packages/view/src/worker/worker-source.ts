@@ -8,7 +8,7 @@
  * When any of them reports a change, the view is notified, and calls `compose` for a new snapshot of the app.
  */
 import type { EndpointRules } from "@patina/endpoints";
-import type { Location } from "@patina/placement";
+import type { Location, PlacedRegion } from "@patina/placement";
 import type { AppChangeKind, SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.js";
 import type { ViewConfig } from "../config.js";
 import type { Link } from "../link/link.js";
@@ -130,8 +130,8 @@ export class WorkerSource implements ViewSource {
    * Returns the labels that lookups put on the local region, which are normally `{}`. A worker that reaches less than
    * half of its region may return `contact: "lost"`, for example, which makes clients prefer other regions.
    */
-  ownOutageLabels(hearsRouter: boolean): OutageLabels {
-    return this.#outage.labels(hearsRouter);
+  ownOutageLabels(hearsRouter: boolean, here?: PlacedRegion): OutageLabels {
+    return this.#outage.labels(hearsRouter, here);
   }
 
   /** Stores a router's list of the fleet's regions and their locations. */

@@ -1,0 +1,105 @@
+/**
+ * Decides which machines of unconfirmed workers yield their traffic. A machine yields only if enough machines on
+ * confirmed workers can replace it.
+ *
+ * For example, of three equal machines in `iad`, one is on an unconfirmed worker. It is demoted, and the other two get
+ * its traffic. Replacements always come from the same region, so demotion never empties a list or moves traffic to
+ * another region.
+ */
+import { isIpv4, isIpv6 } from "./address.js";
+import type { EndpointBase } from "./fields.js";
+import { type MachineRow, tagsOf, weightOf } from "./labels.js";
+import type { Unconfirmed } from "./out.js";
+import type { RegionMachines } from "./region-machines.js";
+
+/**
+ * The rows that the client will keep, because a replacement that it filters out is of no use. `own-tags` stands for a
+ * client that gets all rows, but may select among them by tags that Patina does not know, as Traefik does.
+ */
+export type ClientFilter = ((row: MachineRow) => boolean) | "own-tags";
+
+interface HealthyMachine {
+  readonly endpoint: EndpointBase;
+  readonly row: MachineRow;
+}
+
+interface Group {
+  total: number;
+  confirmed: number;
+  suspected: number;
+  /** The tag sets of the confirmed machines. They are collected only for the filter `own-tags`. */
+  readonly confirmedTags: Set<string>;
+}
+
+/**
+ * Confirmed machines take over from unconfirmed ones only if they already have this share of the weight. A guess can
+ * therefore at most double a machine's load.
+ */
+const CONFIRMED_SHARE_MIN = 1 / 2;
+/** A returning worker had no traffic while it was dead, so keeping it out adds no load, and its machines may be gone. */
+const SHARE_BESIDE_RETURNING_MIN = 1 / 4;
+
+/** Whether any region reports unconfirmed workers. Only then does a machine's health depend on the client's filter. */
+export function hasUnconfirmed(regions: readonly Pick<RegionMachines, "out">[]): boolean {
+  return regions.some(({ out }) => out?.unconfirmed !== undefined || out?.suspected !== undefined);
+}
+
+/** Returns those of the healthy machines that yield their traffic, each with its worker's cause. */
+export function findDemoted<Machine extends HealthyMachine>(
+  healthy: readonly Machine[],
+  regions: readonly RegionMachines[],
+  filter: ClientFilter,
+): Map<Machine, string> {
+  const causesByRegion = new Map(regions.map((it) => [it.region, causesIn(it)]));
+  const causeOf = ({ endpoint: { region, worker } }: Machine): string | undefined =>
+    worker === undefined ? undefined : causesByRegion.get(region)?.get(worker);
+
+  const groups = new Map<string, Group>();
+  for (const machine of healthy) {
+    if (filter !== "own-tags" && !filter(machine.row)) continue;
+    const key = replacementGroup(machine);
+    const group = groups.get(key) ?? { total: 0, confirmed: 0, suspected: 0, confirmedTags: new Set() };
+    groups.set(key, group);
+    const [cause, weight] = [causeOf(machine), weightOf(machine.row)];
+    group.total += weight;
+    if (cause === SUSPECTED) group.suspected += weight;
+    if (cause !== undefined) continue;
+    group.confirmed += weight;
+    if (filter === "own-tags") group.confirmedTags.add(tagSetOf(machine.row));
+  }
+
+  const demoted = new Map<Machine, string>();
+  for (const machine of healthy) {
+    const cause = causeOf(machine);
+    const group = cause === undefined ? undefined : groups.get(replacementGroup(machine));
+    if (cause === undefined || group === undefined || !hasEnoughWeight(group, cause)) continue;
+    const lacksTags = cause === SUSPECTED && filter === "own-tags" && !group.confirmedTags.has(tagSetOf(machine.row));
+    if (!lacksTags) demoted.set(machine, cause);
+  }
+  return demoted;
+}
+
+export const SUSPECTED = "suspected" satisfies Unconfirmed;
+
+function causesIn({ out }: RegionMachines): Map<string, string> {
+  const suspected = (out?.suspected ?? []).map((worker) => [worker, SUSPECTED] as const);
+  return new Map<string, string>([...suspected, ...Object.entries(out?.unconfirmed ?? {})]);
+}
+
+function hasEnoughWeight({ total, confirmed, suspected }: Group, cause: string): boolean {
+  if (cause === SUSPECTED) return confirmed >= total * CONFIRMED_SHARE_MIN;
+  // Most suspicions are over within a moment, so one must not bring back a machine that is out for a better reason.
+  return confirmed + suspected >= total * (cause === "returning" ? SHARE_BESIDE_RETURNING_MIN : CONFIRMED_SHARE_MIN);
+}
+
+/**
+ * Returns a key that is equal for machines that can replace each other. DNS and xDS can use only some kinds of address,
+ * so a replacement must have the same kind: IPv4, IPv6 or a host name, and with or without a port.
+ */
+function replacementGroup({ endpoint: { region, host, port } }: HealthyMachine): string {
+  return `${region} ${isIpv4(host)} ${isIpv6(host)} ${port === undefined}`;
+}
+
+function tagSetOf(row: MachineRow): string {
+  return JSON.stringify([...new Set(tagsOf(row))].sort());
+}

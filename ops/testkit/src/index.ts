@@ -14,6 +14,7 @@ export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.js";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
 export { hostNameOf } from "./loopback/names.js";
 export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.js";
+export { PROBES } from "./observer/interfaces.js";
 export { Observer, type ObserverOptions } from "./observer/observer.js";
 export { Agent } from "./processes/agent.js";
 export { untilEqual, untilJoined, untilNamed } from "./processes/agreement.js";

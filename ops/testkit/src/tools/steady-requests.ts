@@ -28,17 +28,21 @@ export class SteadyRequests {
   readonly #timer: NodeJS.Timeout;
   #sent = 0;
 
-  /** `onOutcome` gets each answer's text, or `failed` with the reason, and when the request was sent. */
+  /**
+   * `entrance` is read once for each request. `onOutcome` gets each answer's text, or `failed` with the reason, and when the
+   * request was sent.
+   */
   constructor(
     entrance: Entrance,
     onOutcome?: (text: string, sentMs: number) => void,
     everyMs = EVERY_MS,
     answerWithinMs = ANSWER_WITHIN_MS,
+    openMax = OPEN_MAX,
   ) {
     this.#onOutcome = onOutcome;
     this.#entrance = entrance;
     this.#timer = setInterval(() => {
-      if (this.#open.size >= OPEN_MAX) return;
+      if (this.#open.size >= openMax) return;
       const sending: Promise<void> = this.#send(answerWithinMs).finally(() => this.#open.delete(sending));
       this.#open.add(sending);
     }, everyMs);

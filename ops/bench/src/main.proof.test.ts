@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { needsRealNetwork } from "@patina/testkit";
 import { expect, test } from "vitest";
 
 const MAIN = fileURLToPath(new URL("../dist/main.js", import.meta.url));
@@ -24,13 +25,17 @@ async function bench(...args: string[]): Promise<{ code: number; out: string; er
   return { code, out, err };
 }
 
-test("every line of JSON is a figure, and says whether a goal was reached", async () => {
-  const { code, out, err } = await bench("store", "--quick", "-o", "json");
-  expect({ code, err }).toEqual({ code: 0, err: "" });
-  const figures = out
+function figuresIn(out: string): Printed[] {
+  return out
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line) as Printed);
+}
+
+test("every line of JSON is a figure, and says whether a goal was reached", async () => {
+  const { code, out, err } = await bench("store", "--quick", "-o", "json");
+  expect({ code, err }).toEqual({ code: 0, err: "" });
+  const figures = figuresIn(out);
   for (const figure of figures) {
     expect(Object.keys(figure)).toEqual(["suite", "name", "value", "unit", "versus", "ratio", "goal", "ok"]);
     expect(figure).toMatchObject({ suite: "store", name: expect.any(String), unit: expect.any(String) });
@@ -56,6 +61,22 @@ test("every line of JSON is a figure, and says whether a goal was reached", asyn
   // Values that do not depend on the machine must be right on any machine.
   const exact = figures.filter(({ goal }) => goal === "value <= 0");
   expect(exact.map(({ value, ok }) => ({ value, ok }))).toEqual(Array(4).fill({ value: 0, ok: true }));
+});
+
+test("failover measures Patina and Consul in the same power cut", needsRealNetwork("consul"), async () => {
+  const { code, out, err } = await bench("failover", "--quick", "-o", "json");
+  expect(code, err).toBe(0);
+  const figures = figuresIn(out);
+  for (const { name, value } of figures) expect(value, name).toBeGreaterThan(0);
+  const goals = figures.flatMap(({ name, goal }) => (goal === null ? [] : [`${name}: ${goal}`]));
+  expect(goals).toEqual([
+    ...["DNS", "a watch", "xDS"].map((source) => `3 hosts: ${source} avoids the host: ratio >= 3`),
+    ...["DNS", "a watch", "xDS"].map((source) => `3 hosts: ${source}, worst cut: value <= 2`),
+  ]);
+  expect(figures.at(-1)).toMatchObject({
+    name: "3 hosts: failed requests with a watch",
+    versus: "3 hosts: failed requests with Consul's blocking query",
+  });
 });
 
 test("unknown arguments are refused with the usage", async () => {

@@ -15,6 +15,7 @@ import { openingSuite } from "./suites/opening.js";
 import { disruptionsSuite } from "./suites/disruptions.js";
 import { DNS_CASE_NAMES, dnsSuite } from "./suites/dns/suite.js";
 import { drainSuite } from "./suites/drain.js";
+import { failoverSuite } from "./suites/failover/suite.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { liveSuite } from "./suites/live/suite.js";
@@ -53,6 +54,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
+  ["failover", failoverSuite],
   ["hurt-apps", hurtAppsSuite],
   ["registrar", registrarSuite],
   ["xds", xdsSuite],
@@ -79,6 +81,7 @@ const ONLY_WHEN_NAMED = [
   "merge",
   "tools",
   "drain",
+  "failover",
   "hurt-apps",
   "registrar",
   "xds",

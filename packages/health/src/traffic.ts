@@ -1,6 +1,6 @@
 /**
  * Says what really happens to the traffic of a host or region that does not answer. That cannot be told from the kind
- * of finding: for example, a lone survivor keeps listing the machines of its dead peers.
+ * of finding: for example, an agent without any gossip keeps listing the peers that reply at their API port.
  */
 import { type ClusterFacts, GLOBAL } from "./facts.js";
 import type { Finding } from "./finding.js";

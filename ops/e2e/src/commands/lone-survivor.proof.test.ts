@@ -17,11 +17,13 @@ test("status and explain agree with the list that the last host serves", async (
   await Promise.all(fleet.peersOf(survivor).map(async (host) => host.kill()));
   await expect
     .poll(async () => (await survivor.client.call(API.getClusterReport)).unwell, SOON)
-    .toMatchObject([{ traffic: "doubted" }, { traffic: "doubted" }]);
-  expect(await served()).toHaveLength(3);
-  expect(await printed("status")).toMatch(/iad-2 does not answer\s+Its machines are still in the endpoint lists/);
+    .toMatchObject([{ traffic: "last-resort" }, { traffic: "last-resort" }]);
+  expect(await served()).toMatchObject([{ worker: "iad-1" }]);
+  expect(await printed("status")).toMatch(
+    /iad-2 does not answer\s+Its machines receive traffic only if their app has no healthy/,
+  );
   const explained = await printed("apps", "explain", "web");
-  expect(explained).toMatch(/includes 2 endpoints whose worker is unreachable[^]*patina workers remove iad-2/);
+  expect(explained).toMatch(/web has 1 endpoint in iad[^]*the worker is unreachable/);
   expect(explained).not.toContain("other regions");
 
   await survivor.kill();
@@ -30,10 +32,12 @@ test("status and explain agree with the list that the last host serves", async (
   expect(allDown).not.toMatch(/other regions|^global/m);
 
   await survivor.start();
-  expect(await served()).toHaveLength(3);
-  expect(await printed("status")).toMatch(/iad-2 does not answer\s+Its machines are still in the endpoint lists/);
+  expect(await served()).toMatchObject([{ worker: "iad-1" }]);
+  expect(await printed("status")).toMatch(
+    /iad-2 does not answer\s+Its machines receive traffic only if their app has no healthy/,
+  );
   await expect
     .poll(async () => patina("workers", "remove", "iad-2", "--region", "iad", "--yes"), SOON)
     .toMatchObject({ status: 0 });
-  await expect.poll(async () => (await served())?.map(({ worker }) => worker), SOON).not.toContain("iad-2");
+  expect(await survivor.client.call(API.getWorker, { path: { worker: "iad-2" } })).toMatchObject({ out: "removed" });
 });

@@ -113,9 +113,15 @@ describe("one of three workers", needsRealNetwork(), () => {
     await until("ten more seconds have passed", staysNear, WITHIN_MS);
   });
 
-  test("reaches only the routers and other regions, and its callers go there", async () => {
+  test("reaches only the routers and other regions, and its callers go there if it lacks the app", async () => {
+    for (const [n, host] of [reader, far].entries()) await put(host, "elsewhere", n + 8);
+    await untilSays(async () => listAt(sick, "elsewhere/endpoints"), "8,9");
     fleet.drop([sick], { to: fleet.hosts("iad").slice(1) });
-    await untilSays(status, /reaches a router but no other host of iad, so it sends its clients to other regions/);
-    await untilSays(async () => srvAt(sick, "web.patina.internal"), "4");
+    await untilSays(status, /reaches a router but no other host of iad, so it sends its clients to its own machines/);
+    await untilSays(async () => srvAt(sick, "elsewhere.patina.internal"), "9");
+    expect([await srvAt(sick, "web.patina.internal"), await listAt(sick, "web/placement?everywhere=true")]).toEqual([
+      "1",
+      "1,4",
+    ]);
   });
 });

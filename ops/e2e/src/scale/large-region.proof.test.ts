@@ -4,6 +4,7 @@ import { must } from "@patina/base";
 import { needsAll, skipBecause, type SkipOptions, thisPartOf } from "@patina/base/testing";
 import { Fleet, type Host, NO_CHECKPOINTS, openRegion, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
+import { suspectedDemotions } from "../testing/demotions.js";
 
 const SIZES = [80, 150];
 const LOST = 10;
@@ -50,7 +51,7 @@ async function seenAs(member: Host, state: string): Promise<string[]> {
 
 for (const size of thisPartOf(SIZES)) {
   const title = `${size} agents form one region, take writes, lose ten members, and end with equal rows`;
-  test(title, { ...needsRoomFor(size), timeout: 40 * MINUTE_MS }, async () => {
+  test(title, { ...needsRoomFor(size), timeout: 40 * MINUTE_MS }, async ({ annotate }) => {
     const fleet = await Fleet.start(openRegion(0, NO_CHECKPOINTS));
     onTestFinished(async () => fleet.stop());
     const members = await Promise.all(Array.from({ length: size }, async () => fleet.install("iad")));
@@ -75,5 +76,13 @@ for (const size of thisPartOf(SIZES)) {
     for (const member of members) await last.client.request(`/v1/tables/machines/rows?id=first-${member.name}`);
     for (const member of running) await last.client.request(`/v1/tables/machines/rows?id=second-${member.name}`);
     expect(members.flatMap(({ failures }) => failures)).toEqual([]);
+
+    const demoted = suspectedDemotions(running);
+    const wronglyDemoted = demoted.filter((worker) => !lost.some(({ name }) => name === worker));
+    await annotate(
+      `${demoted.length} demotions of suspected workers, ${wronglyDemoted.length} of them of running ones`,
+    );
+    // Every agent demotes by itself, so one false suspicion that spreads counts once for each of them.
+    expect(wronglyDemoted.length).toBeLessThan(running.length);
   });
 }

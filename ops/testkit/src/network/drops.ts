@@ -14,6 +14,8 @@ export interface Packets {
   readonly aboveBytes?: number;
   /** Only this share of them, at random. */
   readonly percent?: number;
+  /** Tells the sender, as a firewall's REJECT does: with a reset for TCP, and otherwise with "port unreachable". */
+  readonly rejects?: boolean;
 }
 
 /** `allHosts` is the range of the addresses that hosts can have. Without `those`, all other hosts are meant. */
@@ -21,7 +23,7 @@ export function dropRules(
   these: readonly string[],
   those: readonly string[] | undefined,
   allHosts: string,
-  { oneWay = false, protocol, toPort, fromPort, aboveBytes, percent }: Packets,
+  { oneWay = false, protocol, toPort, fromPort, aboveBytes, percent, rejects = false }: Packets,
 ): string[] {
   if (these.length === 0 || those?.length === 0) return [];
   const near = (field: string): string => `ip ${field} ${setOf(these)}`;
@@ -35,7 +37,15 @@ export function dropRules(
     ...(aboveBytes === undefined ? [] : [`ip length > ${aboveBytes}`]),
     ...(percent === undefined ? [] : [`numgen random mod 100 < ${percent}`]),
   ];
-  return ways.map((way) => [FROM_A_LINK, way, ...kind, "counter drop"].join(" "));
+  const verdicts = rejects ? rejectionsOf(protocol) : ["counter drop"];
+  return ways.flatMap((way) => verdicts.map((verdict) => [FROM_A_LINK, way, ...kind, verdict].join(" ")));
+}
+
+function rejectionsOf(protocol: Packets["protocol"]): string[] {
+  return [
+    ...(protocol === "udp" ? [] : ["ip protocol tcp counter reject with tcp reset"]),
+    ...(protocol === "tcp" ? [] : ["ip protocol != tcp counter reject"]),
+  ];
 }
 
 /** How many packets the rules that name this address have dropped. `listing` is the output of `nft list`. */

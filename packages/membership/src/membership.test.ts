@@ -1,67 +1,23 @@
 /** Tests one node with datagrams written by hand. */
-import { type NodeId, Rng } from "@patina/base";
+import { Rng } from "@patina/base";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultMembershipConfig } from "./config.js";
 import type { Member } from "./member.js";
-import { Membership, type MembershipInput } from "./membership.js";
-import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.js";
+import { Membership } from "./membership.js";
+import type { Message } from "./message.js";
 import type { MembershipEffect } from "./effects.js";
-
-const WALL_MS = 1_700_000_000_000;
-const cluster = { name: "iad", generation: 1 };
-const nodeIdOf = (index: number): NodeId => (index + 1).toString(16).padStart(32, "0");
-const addressOf = (index: number): string => `10.0.0.${index + 1}:7000`;
-
-const peer: Member = {
-  nodeId: nodeIdOf(1),
-  boot: 1,
-  incarnation: 0,
-  state: "alive",
-  address: addressOf(1),
-  meta: { api: "http://n1" },
-};
-const third: Member = { ...peer, nodeId: nodeIdOf(2), address: addressOf(2) };
-
-function bytesOf(sender: Member, messages: readonly Message[], to = cluster): Uint8Array {
-  return Uint8Array.from([encodeHeader(to, sender), ...messages.map(encodeMessage)].flatMap((part) => [...part]));
-}
-
-class Conversation {
-  nowMs = 0;
-  clockMs = WALL_MS;
-  readonly membership = new Membership({
-    cluster,
-    self: { nodeId: nodeIdOf(0), boot: 5, address: addressOf(0), meta: { api: "http://n0" } },
-    seeds: [],
-    config: defaultMembershipConfig,
-    rng: new Rng(1),
-  });
-
-  constructor() {
-    this.handle({ kind: "start" });
-  }
-
-  handle(input: MembershipInput): MembershipEffect[] {
-    return this.membership.handle(input, { monotonicMs: this.nowMs, wallMs: this.clockMs + this.nowMs });
-  }
-
-  hear(sender: Member, ...messages: readonly Message[]): MembershipEffect[] {
-    return this.handle({ kind: "datagram", from: sender.address, bytes: bytesOf(sender, messages) });
-  }
-
-  stateOf(member: Member): Member | undefined {
-    return this.membership.members().find(({ nodeId }) => nodeId === member.nodeId);
-  }
-}
-
-function messagesTo(address: string, effects: readonly MembershipEffect[]): Message[] {
-  return effects.flatMap((effect) => {
-    if (effect.kind !== "datagram" || effect.to !== address) return [];
-    const datagram = decodeDatagram(effect.bytes, cluster, defaultMembershipConfig);
-    return datagram === "foreign-cluster" ? [] : datagram.messages;
-  });
-}
+import {
+  addressOf,
+  bytesOf,
+  cluster,
+  Conversation,
+  messagesTo,
+  nodeIdOf,
+  peer,
+  third,
+  WALL_MS,
+} from "./testing/conversation.js";
 
 test("members that were already gone in an earlier run are reported at the start", () => {
   const dead: Member = { ...peer, state: "dead" };

@@ -35,7 +35,7 @@ interface ProbedHost {
   verdict: ProbeVerdict | undefined;
 }
 
-/** Sends one request to a node, and calls `onResult` once, after at most `timeoutMs`. */
+/** Sends one request to a node, and calls `onResult` once. The request times out after `timeoutMs`. */
 export type AskHost = (node: string, onResult: (result: ProbeResult) => void) => void;
 
 interface HostProbesOptions {

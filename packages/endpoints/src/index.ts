@@ -49,7 +49,7 @@ export {
   type PastMachines,
 } from "./history.js";
 export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
-export { type ClientFilter, hasUnconfirmed } from "./demotion.js";
+export { hasUnconfirmed } from "./demotion.js";
 export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.js";
 export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
 export {

@@ -13,7 +13,7 @@ import type { Roll } from "./router-rolls.js";
 const [MINORITY, HALF, MAJORITY] = [0, 1, 2];
 
 /** The longest wait for the checks, which normally take less than a second. It equals the shortest suspicion. */
-export const RECHECK_MS = 5000;
+const RECHECK_MS = 5000;
 
 interface Recheck {
   readonly startedMs: number;

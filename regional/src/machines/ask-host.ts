@@ -10,20 +10,22 @@ import { type AskHost, HOST_PROBES, type ProbeResult } from "@patina/endpoints";
 import { z } from "zod";
 
 /** Agents of every release serve this route. */
-const membersDocument = z.object({ self: z.object({ nodeId: z.string() }) });
+const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ nodeId: z.string() }) });
 
 export function askHostsOverHttp(daemon: Daemon): AskHost {
   const apiOf = lastKnownApis(daemon);
   const stopped = new AbortController();
   daemon.onStop(() => stopped.abort());
   const ask = async (node: string): Promise<ProbeResult> => {
+    await daemon.access.canCallAgents;
     const api = usableApi(apiOf(node) ?? "");
     if (api === undefined) return "inconclusive";
     try {
       // If the fleet has certificates, the client accepts only a member of this region.
       const client = new PatinaClient(api, { timeoutMs: HOST_PROBES.timeoutMs });
       const reply = membersDocument.safeParse(await client.call(API.listMembers, { signal: stopped.signal }));
-      return reply.data?.self.nodeId === node ? "replied" : "failed";
+      const isExpected = reply.data?.self.nodeId === node && reply.data.cluster.name === daemon.database.cluster.name;
+      return isExpected ? "replied" : "failed";
     } catch (thrown) {
       // Any other error is a response, but it does not say from whom. The fault may well be this agent's credentials.
       return asAppError(thrown).code === "agent-unreachable" ? "failed" : "inconclusive";

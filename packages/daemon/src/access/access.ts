@@ -81,6 +81,9 @@ export class Access implements AccessPort {
   /** Caches this cluster's parsed CA certificates, together with the PEM text that they were parsed from. */
   #ownCaCache: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
 
+  #noteSigning = (): void => undefined;
+  /** Resolves with `signOutgoingRequests`. An earlier request would trust no agent's certificate. */
+  readonly canCallAgents = new Promise<void>((resolve) => (this.#noteSigning = resolve));
   /** Undoes `signOutgoingRequests`. */
   #releaseIdentity = (): void => undefined;
 
@@ -197,6 +200,7 @@ export class Access implements AccessPort {
   /** Makes this process sign its later requests with the member's certificate, and check the agents that it calls. */
   signOutgoingRequests(): void {
     const { security } = this.#parts;
+    this.#noteSigning();
     if (security === undefined) return;
     const otherClustersCas = (): string => this.#otherClustersCas.pemBundle;
     const isRevoked = (id: string): boolean => this.revocations.has(id);

@@ -39,5 +39,5 @@ test("status and explain agree with the list that the last host serves", async (
   await expect
     .poll(async () => patina("workers", "remove", "iad-2", "--region", "iad", "--yes"), SOON)
     .toMatchObject({ status: 0 });
-  expect(await survivor.client.call(API.getWorker, { path: { worker: "iad-2" } })).toMatchObject({ out: "removed" });
+  expect(await survivor.client.call(API.getWorker, { path: { name: "iad-2" } })).toMatchObject({ out: "removed" });
 });

@@ -167,8 +167,9 @@ describe.each(LAYOUTS)("three hosts, %s", needsRealNetwork(), (_, layout) => {
     await expectDeadHostToLeave(fleet, c);
   });
 
-  test("running hosts stay listed while a firewall rejects all gossip", async () => {
+  test("running hosts stay listed while a firewall rejects all gossip, and a frozen agent leaves", async () => {
     await expectAllListedWithoutGossip(fleet, "REJECT");
+    await expectDeadHostToLeave(fleet, c, () => c.freeze());
   });
 
   test("a clean restart of an agent changes no list", restartEachAgent);

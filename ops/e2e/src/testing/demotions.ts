@@ -1,14 +1,11 @@
 /** Reads from the agents' logs which workers they have demoted on suspicion. */
 import type { Host } from "@patina/testkit";
-import { z } from "zod";
-
-const change = z.object({ unconfirmed: z.record(z.string(), z.string()) });
 
 /** Returns one entry for each time that an agent began to avoid a suspected worker: the name of that worker. */
 export function suspectedDemotions(agents: readonly Host[]): string[] {
   return agents.flatMap((agent) => {
     const suspectedOverTime = agent.logged().flatMap((line) => {
-      const causes = change.safeParse(line).data?.unconfirmed;
+      const causes = line["unconfirmed"] as Record<string, string> | undefined;
       return causes === undefined ? [] : [Object.keys(causes).filter((worker) => causes[worker] === "suspected")];
     });
     return suspectedOverTime.flatMap((now, at) => now.filter((it) => suspectedOverTime[at - 1]?.includes(it) !== true));

@@ -108,12 +108,16 @@ export async function expectAllListedWithoutGossip(fleet: Fleet, firewall: Firew
 }
 
 /** For a region whose gossip is blocked. An agent of an earlier release only has to keep the running hosts. */
-export async function expectDeadHostToLeave(fleet: Fleet, victim: Host): Promise<void> {
+export async function expectDeadHostToLeave(
+  fleet: Fleet,
+  victim: Host,
+  fail: () => unknown = async () => fleet.powerOff(victim),
+): Promise<void> {
   const survivors = fleet.peersOf(victim);
   const current = survivors.filter((host) => runsToday(fleet, host));
   const samples = await sampleDuring(listsAt(survivors, "web"), async () => {
     const cutMs = performance.now();
-    await fleet.powerOff(victim);
+    await fail();
     await expectToBecome(listsAt(current, "web"), listOf(survivors), cutMs, `${victim.name} has left the lists`);
   });
   expect(wrongIn(samples, including(survivors))).toEqual([]);

@@ -64,6 +64,13 @@ export const PLANTED_FAILOVERS = [
     to: "",
   },
   {
+    name: "failover: one dead member makes its peers seem isolated",
+    file: "packages/membership/src/health.ts",
+    from: "confirmedTarget ?? false",
+    to: "false",
+    complaint: /one death slows the detection of the next/,
+  },
+  {
     name: "failover: suspicions take more than the room that is left",
     file: CONFIRMATION,
     from: "reported.size < countMax && ",

@@ -45,6 +45,14 @@ describe("local health", () => {
     expect(health.score).toBe(3);
   });
 
+  test("counts a silent member once, if helpers cannot reach it either", () => {
+    const health = new LocalHealth(defaultMembershipConfig);
+    for (let i = 0; i < 20; i++) health.probeFailed(0, "a");
+    expect(health.isIsolated).toBe(false);
+    for (const member of "bcdefg") health.probeFailed(0, member);
+    expect(health.isIsolated).toBe(true);
+  });
+
   test("is worst, and accusations are limited, if more than 30 % of twenty probes failed", () => {
     const health = new LocalHealth(defaultMembershipConfig);
     for (let i = 0; i < 6; i++) health.probeFailed(0);

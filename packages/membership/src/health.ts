@@ -10,7 +10,7 @@
  *   so it misses a lasting overload. Overloaded hosts would then keep suspecting each other, and the resulting gossip
  *   would add to their load.
  */
-import { assert } from "@patina/base";
+import { assert, type NodeId } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 
 /** The moving average of the delay covers roughly this many timers. */
@@ -23,7 +23,8 @@ export class LocalHealth {
   /** Lifeguard's score, before the two added rules are applied. */
   #score = 0;
   #averageLateMs = 0;
-  #outcomes: boolean[] = []; // Whether each of the last `isolationWindow` probes succeeded.
+  /** The last `isolationWindow` probes: whether each succeeded, or its target if a helper has confirmed the failure. */
+  #outcomes: (boolean | NodeId)[] = [];
   #accusedMs = Number.NEGATIVE_INFINITY;
 
   constructor(config: MembershipConfig) {
@@ -54,7 +55,9 @@ export class LocalHealth {
   }
 
   get isIsolated(): boolean {
-    const failures = this.#outcomes.filter((answered) => !answered).length;
+    // In a small cluster, one dead member gets a large share of the probes, and must not make this node seem isolated.
+    const silentMembers = new Set(this.#outcomes.filter((outcome) => typeof outcome === "string"));
+    const failures = silentMembers.size + this.#outcomes.filter((outcome) => outcome === false).length;
     return failures > this.#config.isolationWindow * this.#config.isolationFraction;
   }
 
@@ -65,11 +68,12 @@ export class LocalHealth {
 
   /**
    * Records a failed probe. `silentHelpers` counts the members that were asked to probe indirectly, but sent neither an
-   * ack nor a nack. Each of them suggests that the fault is on this node's side.
+   * ack nor a nack. Each of them suggests that the fault is on this node's side. `confirmedTarget` is set if any
+   * helper did send a nack.
    */
-  probeFailed(silentHelpers: number): void {
+  probeFailed(silentHelpers: number, confirmedTarget?: NodeId): void {
     assert(silentHelpers >= 0, "helpers are counted");
-    this.#record(false);
+    this.#record(confirmedTarget ?? false);
     this.#worsenBy(silentHelpers);
   }
 
@@ -90,8 +94,8 @@ export class LocalHealth {
     return true;
   }
 
-  #record(answered: boolean): void {
-    this.#outcomes.push(answered);
+  #record(outcome: boolean | NodeId): void {
+    this.#outcomes.push(outcome);
     if (this.#outcomes.length > this.#config.isolationWindow) this.#outcomes.shift();
   }
 

@@ -59,9 +59,10 @@ export class Probe {
     if (silent.length > 0 && !hasAnyResponse) this.#isCutOff = true;
     this.#hasHeardAnyoneInRound = false;
     this.#pending.clear();
-    for (const { helpers, nacked } of silent) {
+    for (const { target, helpers, nacked } of silent) {
       // Each helper that sent no nack counts against this node's health. A probe without helpers counts once.
-      this.#health.probeFailed(helpers.length === 0 ? 1 : helpers.length - nacked.size);
+      const silentHelpers = helpers.length === 0 ? 1 : helpers.length - nacked.size;
+      this.#health.probeFailed(silentHelpers, nacked.size > 0 ? target.nodeId : undefined);
     }
     return silent.map(({ target }) => target);
   }

@@ -99,6 +99,14 @@ describe.each([0, 1].flatMap((routers) => SEEDS.map((seed) => ({ routers, seed }
       expect(settled(samples)?.ms).toBeLessThan(11_000);
     });
 
+    test("two hosts lose power in turn, and the second is noticed as quickly as the first", async () => {
+      for (const gap of ["3s", "7s", "12s"]) {
+        const [samples = []] = await play(`crash b; wait ${gap}`, "crash c; wait 45s", "a", options);
+        expect(settled(samples)?.list).toBe("a1");
+        expect(settled(samples)?.ms, "one death slows the detection of the next").toBeLessThan(11_000);
+      }
+    });
+
     test("an isolated host lists only its own machine, and its second isolation is like the first", async () => {
       for (const first of ["wait 1s", "cut a; wait 20s; heal; wait 5s", "cut a; wait 4s; heal; wait 2s"]) {
         const [samples = []] = await play(first, "cut a; wait 20s", "a", options);

@@ -62,7 +62,7 @@ export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   "former-host": "the machines came from a former host",
   "worker-down": "the worker is unreachable",
   "registrar-down": "the lease of a registrar or scheduler has expired",
-  unconfirmed: "the worker's changes cannot be confirmed",
+  unconfirmed: "the worker is not responding, or its changes cannot be confirmed",
   "failed-check": "health checks are failing",
   "invalid-address": "the address is invalid",
 };

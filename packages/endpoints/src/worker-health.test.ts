@@ -143,6 +143,17 @@ describe("probes of the API port", () => {
     expect([states, health.reach.hostsToProbe]).toEqual([["up", "up", "silent"], []]);
   });
 
+  test("bring a departed host back only when the majority is lost by more than a suspicion", () => {
+    const withPeer = (state: AgentSeen["state"]): AgentSeen[] => [
+      ...seen("alive", state),
+      { node: "c", worker: "C", state: "dead", isEnlisted: true, departure: { how: "dead", agoMs: 60_000 } },
+    ];
+    const witnesses = withVerdicts({ c: "replies" });
+    expect(statesAt(0, withPeer("suspect"), witnesses)).toEqual(["up", "up", "silent"]);
+    expect(health.reach.hostsToProbe).toEqual(["b"]);
+    expect(statesAt(5000, withPeer("dead"), witnesses)).toEqual(["up", "silent", "doubted"]);
+  });
+
   test("shorten no grace period, and declare no suspect dead", () => {
     const witnesses = withVerdicts({ b: "unanswered", c: "unanswered", d: "unanswered" });
     const states = statesAt(0, seen("alive", "suspect", undefined, "left"), witnesses);

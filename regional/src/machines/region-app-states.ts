@@ -165,6 +165,8 @@ export class RegionAppStates {
     const { daemon, availability } = this.#inputs;
     availability.onChanged((workers) => {
       if (!this.#isTracking) return;
+      // A host that has become `doubted` is listed at once, so the age of its rows cannot wait for the next tick.
+      this.#refreshLateWorkers();
       const affectsAllWorkers = workers === undefined;
       if (affectsAllWorkers) this.#notify(ALL_APPS);
       else this.#notifyAppsOn(workers);
@@ -208,8 +210,7 @@ export class RegionAppStates {
   /** Runs every second, and announces the changes that no event signals. */
   #tick(): void {
     this.#notifyIfSyncChanged();
-    const workersWithNewLag = this.#lateWorkers.refresh(this.#inputs.clock?.now);
-    if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
+    this.#refreshLateWorkers();
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
     for (const app of this.#moveDeadlines.takeDue()) this.#notify(app);
     for (const app of this.#rowCache.takeAppsToReread()) {
@@ -217,6 +218,11 @@ export class RegionAppStates {
       this.#oversized.scheduleRecheck(app);
     }
     this.#oversized.tick((app) => this.replyOf(app));
+  }
+
+  #refreshLateWorkers(): void {
+    const workersWithNewLag = this.#lateWorkers.refresh(this.#inputs.clock?.now);
+    if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
   }
 
   /** Announces a change of all apps when the agent catches up with its region, or stops being caught up. */

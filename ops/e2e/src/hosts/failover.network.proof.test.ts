@@ -70,12 +70,13 @@ async function expectOwnMachines(fault: () => Promise<unknown>): Promise<void> {
     const startMs = performance.now();
     await fault();
     await expectToBecome(listsAt([a], "web"), a.name, startMs, `${a.name} has preferred its own machine`);
+    const abroad = hasRouters(fleet) ? "fra-1" : listOf([b, c]);
+    await expectToBecome(listsAt([a], "abroad"), abroad, startMs, `an app without a machine there has used ${abroad}`);
   });
   expect.soft(wrongIn(samples, /^(iad|fra)-/)).toEqual([]);
   expect.soft(await wrongNow(listsAt([a], "wide"), a.name)).toEqual([]);
   expect.soft(await wrongNow(listsAt([a], "db", a.name), a.name)).toEqual([]);
   expect.soft(await wrongNow(listsAt([a], "db", b.name), "")).toEqual([]);
-  expect.soft(await wrongNow(listsAt([a], "abroad"), hasRouters(fleet) ? "fra-1" : listOf([b, c]))).toEqual([]);
 }
 
 async function restartEachAgent(): Promise<void> {
@@ -145,6 +146,29 @@ async function isolateTwice(): Promise<void> {
   }
 }
 
+async function losePeerBesideADepartedHost(): Promise<void> {
+  const lists = listsAt([b], "web");
+  fleet.drop([c], { to: [a, b], toPort: c.ports.gossip });
+  const blockedMs = performance.now();
+  await untilAll(statesOf([c], [a, b]), "dead", PATIENCE_MS);
+  await untilAll(lists, listOf([a, b]));
+  const duringFreeze = await sampleDuring(lists, async () => {
+    a.freeze();
+    await delay(FREEZE_MS);
+    a.thaw();
+    await delay(AFTERMATH_MS);
+  });
+  expect(wrongIn(duringFreeze, listOf([a, b]))).toEqual([]);
+
+  const rowsAgeMs = performance.now() - blockedMs;
+  const afterCut = await sampleDuring(lists, async () => {
+    await fleet.powerOff(a);
+    await untilAll(lists, listOf([b, c]), PATIENCE_MS);
+    await delay(AFTERMATH_MS);
+  });
+  expect(afterCut.filter(({ text, ageMs = Infinity }) => text.includes(c.name) && ageMs < rowsAgeMs)).toEqual([]);
+}
+
 describe.each(LAYOUTS)("three hosts, %s", needsRealNetwork(), (_, layout) => {
   beforeAll(async () => {
     fleet = await startSite(layout);
@@ -172,6 +196,10 @@ describe.each(LAYOUTS)("three hosts, %s", needsRealNetwork(), (_, layout) => {
     await expectDeadHostToLeave(fleet, c, () => c.freeze());
   });
 
+  test("a host without gossip returns with its true age when a peer dies, but not when one freezes", async () => {
+    await losePeerBesideADepartedHost();
+  });
+
   test("a clean restart of an agent changes no list", restartEachAgent);
 
   test("a freeze of three seconds takes neither most of an app nor an only machine", freezeBriefly);
@@ -181,10 +209,10 @@ describe.each(LAYOUTS)("three hosts, %s", needsRealNetwork(), (_, layout) => {
   test("a host that reaches neither port of its peers prefers its own machines, twice in a row", isolateTwice);
 
   describe("beside an agent of the last release", needsRelease(LAST_RELEASE), () => {
-    beforeAll(async () => {
-      await fleet.heal();
-      // The isolated host counts as flapping until it restarts.
+    // Each test needs a new process, because that release probes slowly for a while after any peer has died.
+    beforeEach(async () => {
       await a.downgrade(buildRelease(LAST_RELEASE));
+      await settle(fleet);
     });
 
     test("a host without power is avoided early by today's agent, and as before by the other", async () => {

@@ -91,7 +91,6 @@ export async function expectAllListedWithoutGossip(fleet: Fleet, firewall: Firew
   fleet.drop(iad, { to: iad, oneWay: true, toPort: first.ports.gossip, rejects: firewall === "REJECT" });
   const blockedMs = performance.now();
   const samples = await sampleDuring(lists, async () => {
-    // An agent that was recently isolated probes slowly, and reaches its verdicts later.
     await untilAll(statesOf(iad, iad), "dead");
     reportSince(blockedMs, "the hosts have declared each other dead");
     await delay(Math.max(STAYS_MS, blockedMs + BLOCKED_MS - performance.now()));

@@ -115,6 +115,8 @@ export class MemberStateMachine {
     if (current === undefined || isGone(current)) return;
     if (current.boot !== probed.boot) return; // The member has restarted since the probe began.
     if (current.state === "suspect") {
+      // The queue holds one rumour per member, so another accuser's may have replaced this node's before it was sent.
+      if (this.#suspicions.lacksConfirmations(current.nodeId)) this.#outbox.queueRumour(current.nodeId, self, now);
       this.#confirm(current.nodeId, self, now);
       return;
     }

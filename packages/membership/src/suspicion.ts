@@ -72,6 +72,11 @@ export class Suspicions {
     return this.#updateDeadline(suspicion);
   }
 
+  lacksConfirmations(node: NodeId): boolean {
+    const suspicion = this.#running.get(node);
+    return suspicion !== undefined && suspicion.confirmers.size < suspicion.confirmationsNeeded;
+  }
+
   /**
    * Adds a confirmation and returns the new deadline, in which case the caller gossips the accusation. Returns
    * undefined if the accuser is already known or no more confirmations are needed.
@@ -80,7 +85,7 @@ export class Suspicions {
     const suspicion = this.#running.get(node);
     if (suspicion === undefined) return undefined;
     if (accuser === suspicion.accuser || suspicion.confirmers.has(accuser)) return undefined;
-    if (suspicion.confirmers.size >= suspicion.confirmationsNeeded) return undefined;
+    if (!this.lacksConfirmations(node)) return undefined;
     suspicion.confirmers.add(accuser);
     return this.#updateDeadline(suspicion);
   }

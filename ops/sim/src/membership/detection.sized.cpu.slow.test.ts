@@ -7,7 +7,7 @@ import { countFalseDeaths, measureDetection, measureMassRestart, ROUGH_CONDITION
 const MANY = sized(30, 100);
 
 test("all of ten nodes notice within eight seconds that a process has ended", () => {
-  expect(measureDetection(10, 40, "kill").p99Ms).toBeLessThan(8000);
+  expect(measureDetection(10, 400, "kill").p99Ms).toBeLessThan(8000);
 });
 
 test("all of ten nodes notice within eight seconds that a machine has ended", () => {

@@ -112,7 +112,7 @@ interface Out {
   readonly unconfirmed?: Readonly<Record<string, string>>;
   /** Workers that are avoided in the same way because they have just stopped responding. */
   readonly suspected?: readonly string[];
-  /** Workers that are down only in the view of an agent without a majority. Their traffic stays in the region. */
+  /** Workers that are avoided because an agent without a majority cannot reach them. Their traffic stays in the region. */
   readonly unreached?: readonly string[];
   /** The failed check of each stopped machine, by machine id. */
   readonly checks?: Readonly<Record<string, string>>;

@@ -41,7 +41,7 @@ const SHARE_BESIDE_RETURNING_MIN = 1 / 4;
 
 /** Whether any region reports unconfirmed workers. Only then does a machine's health depend on the client's filter. */
 export function hasUnconfirmed(regions: readonly Pick<RegionMachines, "out">[]): boolean {
-  return regions.some(({ out }) => out?.unconfirmed !== undefined || out?.suspected !== undefined);
+  return regions.some(({ out }) => (out?.unconfirmed ?? out?.suspected ?? out?.unreached) !== undefined);
 }
 
 /** Returns those of the healthy machines that yield their traffic, each with its worker's cause. */
@@ -80,13 +80,17 @@ export function findDemoted<Machine extends HealthyMachine>(
 }
 
 export const SUSPECTED = "suspected" satisfies Unconfirmed;
+/** Such a worker is normally down. Its machines are healthy only in a list that an isolated worker has borrowed. */
+const UNREACHED = "unreached";
 
 function causesIn({ out }: RegionMachines): Map<string, string> {
   const suspected = (out?.suspected ?? []).map((worker) => [worker, SUSPECTED] as const);
-  return new Map<string, string>([...suspected, ...Object.entries(out?.unconfirmed ?? {})]);
+  const unreached = (out?.unreached ?? []).map((worker) => [worker, UNREACHED] as const);
+  return new Map<string, string>([...suspected, ...Object.entries(out?.unconfirmed ?? {}), ...unreached]);
 }
 
 function hasEnoughWeight({ total, confirmed, suspected }: Group, cause: string): boolean {
+  if (cause === UNREACHED) return confirmed > 0;
   if (cause === SUSPECTED) return confirmed >= total * CONFIRMED_SHARE_MIN;
   // Most suspicions are over within a moment, so one must not bring back a machine that is out for a better reason.
   return confirmed + suspected >= total * (cause === "returning" ? SHARE_BESIDE_RETURNING_MIN : CONFIRMED_SHARE_MIN);

@@ -50,7 +50,7 @@ export interface OutOfService {
    */
   readonly suspected?: readonly string[];
   /**
-   * Workers that count as down only because the reporting agent, which lacks a majority, reaches them on no port. Their
+   * Workers that are avoided only because the reporting agent, which lacks a majority, reaches them on no port. Their
    * traffic moves only within the region.
    */
   readonly unreached?: readonly string[];

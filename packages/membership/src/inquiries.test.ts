@@ -1,3 +1,4 @@
+/** Which responses decide an inquiry. */
 import { expect, test } from "vitest";
 import { defaultMembershipConfig } from "./config.js";
 import type { MembershipEffect } from "./effects.js";

@@ -63,8 +63,8 @@ async function loseATenthOfThePackets(): Promise<void> {
   expect(whole.length / samples.length, wrongIn(samples, WHOLE).join("\n")).toBeGreaterThanOrEqual(LOSS.wholeShareMin);
 }
 
-/** What the host `a` must list once `fault` has left it without its peers. */
-async function expectOwnMachines(fault: () => Promise<unknown>): Promise<void> {
+/** What the host `a` must list once `fault` has left it without its peers. Only `b` has the tag of `tagged`. */
+async function expectOwnMachines(fault: () => Promise<unknown>, tagged = ""): Promise<void> {
   const untagged = ["web", "wide", "peers", "abroad"].flatMap((app) => listsAt([a], app));
   const samples = await sampleDuring(untagged, async () => {
     const startMs = performance.now();
@@ -76,7 +76,7 @@ async function expectOwnMachines(fault: () => Promise<unknown>): Promise<void> {
   expect.soft(wrongIn(samples, /^(iad|fra)-/)).toEqual([]);
   expect.soft(await wrongNow(listsAt([a], "wide"), a.name)).toEqual([]);
   expect.soft(await wrongNow(listsAt([a], "db", a.name), a.name)).toEqual([]);
-  expect.soft(await wrongNow(listsAt([a], "db", b.name), "")).toEqual([]);
+  expect.soft(await wrongNow(listsAt([a], "db", b.name), tagged)).toEqual([]);
 }
 
 async function restartEachAgent(): Promise<void> {
@@ -129,9 +129,11 @@ async function pauseBehindABlockedPath(): Promise<void> {
 async function isolateTwice(): Promise<void> {
   const lists = listsAt([a], "web");
   for (const round of ["first", "second"]) {
-    await expectOwnMachines(async () => {
+    const blockPorts = async (): Promise<void> => {
       for (const toPort of [a.ports.gossip, a.ports.api]) fleet.drop([a], { to: [b, c], toPort });
-    });
+    };
+    // Only a router can tell the host that its peers are running.
+    await expectOwnMachines(blockPorts, hasRouters(fleet) ? b.name : "");
     await fleet.heal();
     const healedMs = performance.now();
     const samples = await sampleDuring(lists, async () => {
@@ -162,8 +164,10 @@ async function losePeerBesideADepartedHost(): Promise<void> {
 
   const rowsAgeMs = performance.now() - blockedMs;
   const afterCut = await sampleDuring(lists, async () => {
+    const cutMs = performance.now();
     await fleet.powerOff(a);
-    await untilAll(lists, listOf([b, c]), PATIENCE_MS);
+    const borrowed = listsAt([c], "web");
+    await expectToBecome([...lists, ...borrowed], listOf([b, c]), cutMs, `${a.name} has left the lists`);
     await delay(AFTERMATH_MS);
   });
   expect(afterCut.filter(({ text, ageMs = Infinity }) => text.includes(c.name) && ageMs < rowsAgeMs)).toEqual([]);
@@ -196,9 +200,7 @@ describe.each(LAYOUTS)("three hosts, %s", needsRealNetwork(), (_, layout) => {
     await expectDeadHostToLeave(fleet, c, () => c.freeze());
   });
 
-  test("a host without gossip returns with its true age when a peer dies, but not when one freezes", async () => {
-    await losePeerBesideADepartedHost();
-  });
+  test("a host without gossip returns when a peer dies, but not when one freezes", losePeerBesideADepartedHost);
 
   test("a clean restart of an agent changes no list", restartEachAgent);
 

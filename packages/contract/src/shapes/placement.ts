@@ -45,7 +45,7 @@ const out = named("Out", () =>
       unreached: strings()
         .optional()
         .describe(
-          "Workers that are down only in the view of an agent without a majority. Their traffic stays in the region.",
+          "Workers that are avoided because an agent without a majority cannot reach them. Their traffic stays in the region.",
         ),
       checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
     })

@@ -1,6 +1,6 @@
 /** A worker whose copy is stale takes its region from a router that has a current one. */
 import { must } from "@patina/base";
-import { defaultEndpointRules } from "@patina/endpoints";
+import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import type { InstanceRow } from "@patina/placement";
 import { defaultViewConfig, type RegionPart, type View, withLocalCorrections } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
@@ -186,14 +186,32 @@ test("a worker that its region suspects keeps its own machines, and still avoids
   expect(withLocalCorrections(told, { ...knowledge, reachesNoPeer: false }).out).toEqual({ suspected: ["other"] });
 });
 
+/** The machines that get the traffic of a client which uses only those that `filter` accepts. */
+function usedIn({ machines, hosts, out }: RegionPart, filter: (row: MachineRow) => boolean = () => true): string[] {
+  const region = { region: "iad", instances: machines, ...(hosts && { hosts }), ...(out && { out }) };
+  const listed = listMachines([region], defaultEndpointRules, undefined, filter);
+  return listed.flatMap((it) => (it.isUsed && filter(it.row) ? it.id : []));
+}
+
 test.each([
-  ["prefers its own machine", "started", { other: "dead" }],
-  ["hides none of them if its own machine is stopped", "stopped", {}],
-])("a worker that reaches none of its peers %s", (_, state, down) => {
-  const told = partOf([row("own", "self", state), row("other")], { hosts: { worker: { self: "dead" } } });
+  ["prefers its own machine", "started", ["own"]],
+  ["hides none of them if its own machine is stopped", "stopped", ["b", "c"]],
+])("a worker that reaches none of its peers %s, and keeps a tag that only they have", (_, state, used) => {
+  const told = partOf([row("own", "self", state), row("b"), row("c")], { hosts: { worker: { self: "dead" } } });
   const knowledge = { worker: "self", rules: defaultEndpointRules, own: partOf([]), hasWritten: () => false };
-  const { hosts, out } = withLocalCorrections(told, { ...knowledge, reachesNoPeer: true });
-  expect([hosts, out?.unreached ?? []]).toEqual([{ worker: down }, Object.keys(down)]);
+  const corrected = withLocalCorrections(told, { ...knowledge, reachesNoPeer: true });
+  expect(usedIn(corrected).sort()).toEqual(used);
+  expect(usedIn(corrected, (it) => it["id"] === "b")).toEqual(["b"]);
+});
+
+test.each([
+  ["trusts its lender", false, ["b", "c"]],
+  ["avoids the peer once its lender is silent", true, ["c"]],
+])("a worker whose replica has a peer as dead %s", (_, isLenderSilent, used) => {
+  const machines = [row("b", "dying"), row("c")];
+  const own = partOf(machines, { hosts: { worker: { dying: "dead" } } });
+  const knowledge = { worker: "self", rules: defaultEndpointRules, own, hasWritten: () => false, reachesNoPeer: false };
+  expect(usedIn(withLocalCorrections(partOf(machines), { ...knowledge, isLenderSilent }))).toEqual(used);
 });
 
 test("a worker that its region finds late, but not dead, applies the expiries and renewals of its own leases", () => {

@@ -28,8 +28,9 @@ export function withLocalCorrections(relayed: AppState, knowledge: LocalKnowledg
   // 4. The region may suspect the worker, or warn that it lacks the latest writes, which have now been added.
   state = withWorkerConfirmed(state, worker);
 
-  // 5. If the worker reaches none of its peers, its clients probably cannot reach their machines either.
-  return knowledge.reachesNoPeer ? withPeersUnreached(state, worker, knowledge) : state;
+  // 5. If the worker reaches none of its peers, its clients probably cannot reach their machines either. And if the
+  // relayed state is no longer updated, only the worker notices that a peer dies.
+  return withPeersUnreached(state, worker, knowledge);
 }
 
 /** `hosts` lists the workers that are down under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
@@ -67,18 +68,23 @@ function withWorkerConfirmed(state: AppState, worker: string): AppState {
   return { ...state, out };
 }
 
-/** Marks the other workers as down, if this worker has a healthy machine. `OwnOutage` deals with the other apps. */
-function withPeersUnreached(state: AppState, worker: string, { rules }: LocalKnowledge): AppState {
+/**
+ * Demotes the peers that this worker has reason to doubt. They are not marked as down, because the region vouches for
+ * them: a tag that only they have must still resolve.
+ */
+function withPeersUnreached(state: AppState, worker: string, knowledge: LocalKnowledge): AppState {
+  const { rules, own, reachesNoPeer, isLenderSilent } = knowledge;
+  if (!reachesNoPeer && !isLenderSilent) return state;
   const { machines, hosts = {}, out } = state;
   const region = { region: "", instances: machines, hosts, ...(out && { out }) };
   const rows = machines.map((row) => ({ row, ...assessRow(row, hosts, out, rules) }));
   const runsHere = rows.some((it) => it.worker === worker && healthOfRow(region, it.row, rules) === "passing");
-  if (!runsHere) return state;
+  if (reachesNoPeer && !runsHere) return state; // `OwnOutage` sends this app's traffic to another region.
   const peers = new Set(rows.flatMap((it) => (it.worker === worker ? [] : (it.worker ?? []))));
-  const unreached = [...peers].filter((peer) => !isListedAsDown(state, peer));
-  const asDead = Object.fromEntries(unreached.map((peer) => [peer, "dead" as const]));
-  const nowDown = Object.entries(hosts).map(([column, down]) => [column, { ...down, ...asDead }] as const);
-  return { ...state, hosts: Object.fromEntries(nowDown), out: { ...out, unreached } };
+  const isDownHere = (peer: string): boolean => reachesNoPeer || (own !== undefined && isListedAsDown(own, peer));
+  const unreached = [...peers].filter((peer) => isDownHere(peer) && !isListedAsDown(state, peer));
+  if (!reachesNoPeer && unreached.length === 0) return state;
+  return { ...state, out: { ...out, unreached: [...(out?.unreached ?? []), ...unreached] } };
 }
 
 function withoutKey<T>(record: Readonly<Record<string, T>>, key: string): Record<string, T> {

@@ -148,6 +148,7 @@ export class BorrowedRegion {
           own: stateInReplica,
           hasWritten,
           reachesNoPeer: this.#reachesNoPeer,
+          isLenderSilent: status === "kept",
         });
     const includesReplicaData = part !== lent; // If nothing needed correcting, the two are the same object.
 

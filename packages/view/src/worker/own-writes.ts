@@ -16,6 +16,8 @@ export interface LocalKnowledge {
   readonly hasWritten: (id: string) => boolean;
   /** No other host of the region responds to the worker on any port. */
   readonly reachesNoPeer: boolean;
+  /** The relayed state has stopped receiving changes. */
+  readonly isLenderSilent?: boolean;
 }
 
 /** Returns the relayed state with the worker's writes applied, or the same `relayed` object if they change nothing. */

@@ -31,6 +31,8 @@ export class RegionReach {
   hostsToProbe: readonly string[] = [];
   /** Whether no other host responds by gossip. */
   isAlone = false;
+  /** Whether some hosts are suspected, and this agent has a majority if the suspicions turn out to be false. */
+  isMerelySuspecting = false;
   #level = MAJORITY;
   #withoutMajoritySinceMs: number | undefined;
   #isAskingRouters = false;
@@ -65,6 +67,8 @@ export class RegionReach {
     const isDisplaced = hosts.some(({ agent }) => agent.isContested === true);
     const total = voters.length + departedButRunning.length;
     const level = isDisplaced ? MINORITY : levelOf(responding, total);
+    const suspects = unresponsive.filter(({ agent }) => agent.state === "suspect");
+    this.isMerelySuspecting = suspects.length > 0 && isMajority(responding + suspects.length, total);
 
     const judged = [...unresponsive, ...departed.filter(({ agent }) => wasDoubted(agent.node))];
     // Without a second host, no check can be confirmed.
@@ -75,27 +79,11 @@ export class RegionReach {
 
     this.minoritySinceMs = this.#level === MINORITY ? (this.minoritySinceMs ?? nowMs) : undefined;
     this.#withoutMajoritySinceMs = this.#level === MAJORITY ? undefined : (this.#withoutMajoritySinceMs ?? nowMs);
-    const suspects = unresponsive.filter(({ agent }) => agent.state === "suspect");
-    const mayHaveMajority = isMajority(responding + suspects.length, total);
-    this.hostsToProbe = this.#level === MAJORITY ? [] : this.#chooseForProbes(unresponsive, departed, mayHaveMajority);
-  }
-
-  /**
-   * A reply gives a silent host its traffic back, with rows that may be long outdated, and a passing suspicion of
-   * another host must not cause that. While the suspects would complete a majority, only their probes begin.
-   */
-  #chooseForProbes(
-    unresponsive: readonly ObservedHost[],
-    departed: readonly ObservedHost[],
-    mayHaveMajority: boolean,
-  ): string[] {
     // A region may remember many departed hosts, and they must not make it count as too large for the probes.
     const room = Math.max(0, HOST_PROBES.hostsMax - unresponsive.length);
     const latestDeparted = departed.toSorted((a, b) => departedAgoMs(a) - departedAgoMs(b)).slice(0, room);
-    const alreadyProbed = new Set(this.hostsToProbe);
-    return [...unresponsive, ...latestDeparted]
-      .filter(({ agent, presence }) => !mayHaveMajority || presence !== "silent" || alreadyProbed.has(agent.node))
-      .map(({ agent }) => agent.node);
+    const probed = this.#level === MAJORITY ? [] : [...unresponsive, ...latestDeparted];
+    this.hostsToProbe = probed.map(({ agent }) => agent.node);
   }
 
   /** Begins or continues the checks of the `judged` hosts. Returns undefined once they have ended. */

@@ -143,15 +143,18 @@ describe("probes of the API port", () => {
     expect([states, health.reach.hostsToProbe]).toEqual([["up", "up", "silent"], []]);
   });
 
-  test("bring a departed host back only when the majority is lost by more than a suspicion", () => {
+  test.each([
+    ["a reply", withVerdicts({ c: "replies" })],
+    ["a roll", withVerdicts({}, { nodes: ["a", "c"], isWhole: true })],
+  ])("%s brings a departed host back only if the majority is lost by more than a suspicion", (_, witnesses) => {
     const withPeer = (state: AgentSeen["state"]): AgentSeen[] => [
       ...seen("alive", state),
       { node: "c", worker: "C", state: "dead", isEnlisted: true, departure: { how: "dead", agoMs: 60_000 } },
     ];
-    const witnesses = withVerdicts({ c: "replies" });
-    expect(statesAt(0, withPeer("suspect"), witnesses)).toEqual(["up", "up", "silent"]);
-    expect(health.reach.hostsToProbe).toEqual(["b"]);
-    expect(statesAt(5000, withPeer("dead"), witnesses)).toEqual(["up", "silent", "doubted"]);
+    expect(statesAt(0, withPeer("alive"), witnesses)).toEqual(["up", "up", "silent"]);
+    for (const nowMs of [1000, 2000])
+      expect(statesAt(nowMs, withPeer("suspect"), witnesses)).toEqual(["up", "up", "silent"]);
+    expect(statesAt(6000, withPeer("dead"), witnesses)[2]).toBe("doubted");
   });
 
   test("shorten no grace period, and declare no suspect dead", () => {

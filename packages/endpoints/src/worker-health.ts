@@ -79,6 +79,8 @@ export class WorkerHealth {
   readonly #definitelyDown: Set<string>;
   /** The hosts that are silent only because they reply to no probe. */
   #unanswering: ReadonlySet<string> = new Set();
+  /** The hosts that were silent at the end of the last evaluation. */
+  #silent: ReadonlySet<string> = new Set();
   #mayChangeWithTime = false;
 
   /** `downInLastRun` is the list that this agent saved from `definitelyDownNodes` before its restart. */
@@ -102,6 +104,7 @@ export class WorkerHealth {
     for (const host of hosts) this.#settlePresence(host, nowMs);
     for (const host of hosts) this.#absences.set(host.agent.node, this.#currentAbsence(host, nowMs));
     this.#applyProbes(hosts, probeVerdictOf);
+    this.#keepSilentDuringSuspicions(hosts);
     for (const host of hosts) this.#states.set(host.agent.node, stateOf(host, this.#presences));
     // If a router has responded, its roll call is a second witness.
     return findDownWorkers(hosts, this.reach.roll === undefined ? this.#unanswering : new Set());
@@ -165,6 +168,14 @@ export class WorkerHealth {
       }
     }
     this.#unanswering = unanswering;
+  }
+
+  /** A silent host's rows may be long outdated, so a brief suspicion of another host must not bring them back. */
+  #keepSilentDuringSuspicions(hosts: readonly ObservedHost[]): void {
+    if (this.reach.isMerelySuspecting)
+      for (const host of hosts)
+        if (host.presence === "doubted" && this.#silent.has(host.agent.node)) host.presence = "silent";
+    this.#silent = new Set(hosts.flatMap(({ agent, presence }) => (presence === "silent" ? agent.node : [])));
   }
 
   /** Records the host's presence. In a minority, `silent` changes to `doubted` if the host may still be running. */

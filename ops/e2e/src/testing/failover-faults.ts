@@ -88,7 +88,9 @@ export async function expectAllListedWithoutGossip(fleet: Fleet, firewall: Firew
   const iad = fleet.hosts("iad");
   const lists = [...listsAt([...iad, ...farAgents(fleet)], "web"), ...listsAt(iad, "wide")];
   const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
-  fleet.drop(iad, { to: iad, oneWay: true, toPort: first.ports.gossip, rejects: firewall === "REJECT" });
+  // An open connection could otherwise deliver one more report from the listening side.
+  for (const end of ["toPort", "fromPort"])
+    fleet.drop(iad, { to: iad, oneWay: true, [end]: first.ports.gossip, rejects: firewall === "REJECT" });
   const blockedMs = performance.now();
   const samples = await sampleDuring(lists, async () => {
     await untilAll(statesOf(iad, iad), "dead");

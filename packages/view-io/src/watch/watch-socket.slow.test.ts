@@ -63,11 +63,12 @@ test("a client that sends invalid messages and does not read is disconnected", a
   const inTime = { timeout: 20_000 };
   send(watch("web"));
   await vi.waitFor(() => expect(watches.watchers).toBe(1), inTime);
+  // A failed write can close the socket even while it is paused.
+  const closed = once(socket, "close");
   socket.pause();
   const sender = setInterval(() => send(...Array<string>(5000).fill("?")), 1);
   // The refusals must first fill the kernel's buffers, which takes seconds of CPU time.
   await vi.waitFor(() => expect(watches.watchers).toBe(0), { timeout: 120_000 }).finally(() => clearInterval(sender));
-  const closed = once(socket, "close");
   socket.resume();
   await closed;
 });

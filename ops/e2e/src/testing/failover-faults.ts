@@ -102,7 +102,10 @@ export async function expectAllListedWithoutGossip(fleet: Fleet, firewall: Firew
   expect(await outputOf(attempt)).toBe(firewall === "REJECT" ? "ECONNREFUSED" : "silence");
   expect.soft(wrongIn(samples, listOf(iad))).toEqual([]);
   // The other hosts' rows have been frozen since before the first sample.
-  const aged = samples.filter(({ atMs, ageMs }) => ageMs !== undefined && atMs > LAG_NOTICED_MS);
+  const earlier = iad.flatMap((host) => (runsToday(fleet, host) ? [] : host.name));
+  const aged = samples
+    .filter(({ name }) => !earlier.some((host) => name.endsWith(host)))
+    .filter(({ atMs, ageMs }) => ageMs !== undefined && atMs > LAG_NOTICED_MS);
   const tooYoung = aged.filter(({ atMs, ageMs = 0 }) => ageMs < atMs).map((it) => ({ ...it, text: "too young" }));
   expect(aged).not.toEqual([]);
   expect.soft(wrongIn(tooYoung, "")).toEqual([]);

@@ -247,6 +247,12 @@ describe("the guide's examples run as printed", () => {
 
 describe("restoring a region from a checkpoint", () => {
   test("after the loss of all data directories gives the same digest and a new generation", async () => {
+    // The examples have left a scheduler's lease behind, and its expiry is a write.
+    const hasNoLease = async (): Promise<boolean> => {
+      const { registrars } = await client("iad", 0).call(API.getWorker, { path: { name: "iad-1" } });
+      return !Object.values(registrars).includes("running");
+    };
+    await until("the lease has expired", hasNoLease, SETTLES_WITHIN_MS);
     await equal("iad");
     const [before] = await digestsOf("iad", agents("iad"));
     expect((await fleet.patina("checkpoint", "create")).status).toBe(0);

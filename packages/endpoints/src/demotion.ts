@@ -55,6 +55,7 @@ export function findDemoted<Machine extends HealthyMachine>(
     worker === undefined ? undefined : causesByRegion.get(region)?.get(worker);
 
   const groups = new Map<string, Group>();
+  const regionsWithConfirmed = new Set<string>();
   for (const machine of healthy) {
     if (filter !== "own-tags" && !filter(machine.row)) continue;
     const key = replacementGroup(machine);
@@ -65,12 +66,15 @@ export function findDemoted<Machine extends HealthyMachine>(
     if (cause === SUSPECTED) group.suspected += weight;
     if (cause !== undefined) continue;
     group.confirmed += weight;
+    regionsWithConfirmed.add(machine.endpoint.region);
     if (filter === "own-tags") group.confirmedTags.add(tagSetOf(machine.row));
   }
 
   const demoted = new Map<Machine, string>();
   for (const machine of healthy) {
     const cause = causeOf(machine);
+    // The clients probably cannot reach this machine at all, so any other one serves them better.
+    if (cause === UNREACHED && regionsWithConfirmed.has(machine.endpoint.region)) demoted.set(machine, cause);
     const group = cause === undefined ? undefined : groups.get(replacementGroup(machine));
     if (cause === undefined || group === undefined || !hasEnoughWeight(group, cause)) continue;
     const lacksTags = cause === SUSPECTED && filter === "own-tags" && !group.confirmedTags.has(tagSetOf(machine.row));
@@ -90,7 +94,6 @@ function causesIn({ out }: RegionMachines): Map<string, string> {
 }
 
 function hasEnoughWeight({ total, confirmed, suspected }: Group, cause: string): boolean {
-  if (cause === UNREACHED) return confirmed > 0;
   if (cause === SUSPECTED) return confirmed >= total * CONFIRMED_SHARE_MIN;
   // Most suspicions are over within a moment, so one must not bring back a machine that is out for a better reason.
   return confirmed + suspected >= total * (cause === "returning" ? SHARE_BESIDE_RETURNING_MIN : CONFIRMED_SHARE_MIN);

@@ -197,7 +197,8 @@ test.each([
   ["prefers its own machine", "started", ["own"]],
   ["hides none of them if its own machine is stopped", "stopped", ["b", "c"]],
 ])("a worker that reaches none of its peers %s, and keeps a tag that only they have", (_, state, used) => {
-  const told = partOf([row("own", "self", state), row("b"), row("c")], { hosts: { worker: { self: "dead" } } });
+  const byName = { ...row("c"), address: "c.internal:80" };
+  const told = partOf([row("own", "self", state), row("b"), byName], { hosts: { worker: { self: "dead" } } });
   const knowledge = { worker: "self", rules: defaultEndpointRules, own: partOf([]), hasWritten: () => false };
   const corrected = withLocalCorrections(told, { ...knowledge, reachesNoPeer: true });
   expect(usedIn(corrected).sort()).toEqual(used);

@@ -175,7 +175,7 @@ describe("one of three workers", needsRealNetwork("haproxy"), () => {
     await fleet.untilEqual("iad", WITHIN_MS);
   });
 
-  test("is cut off from its peers: it keeps its machines and its writes, and obeys a claim, a drain and a removal", async () => {
+  test("is cut off from its peers: it prefers its machines, keeps its writes, and obeys a claim, a drain and a removal", async () => {
     const peer = must(others[0], "a worker");
     for (const port of [1, 2, 3]) await put(own, "api", port);
     await put(peer, "api", 4);
@@ -186,10 +186,16 @@ describe("one of three workers", needsRealNetwork("haproxy"), () => {
     await put(own, "api", 5);
     await put(peer, "api", 6);
     await until("the peers hide the worker", async () => passing(await listAt(peer, "api")) === "4,6", WITHIN_MS);
-    await untilLists("api", [1, 2, 4, 5, 6]);
+    const untilPrefersOwn = async (ports: readonly number[]): Promise<void> => {
+      await untilLists("api", ports);
+      const hasPeersWrite = async () => JSON.stringify(await listAt(own, "api", "placement")).includes("api-6");
+      await until("the worker has borrowed its peer's new machine", hasPeersWrite, WITHIN_MS);
+      await untilLists("api", ports);
+    };
+    await untilPrefersOwn([1, 2, 5]);
     expect((await listAt(own, "api")).complete).toBe(false);
     await own.restart();
-    await untilLists("api", [1, 2, 4, 5, 6]);
+    await untilPrefersOwn([1, 2, 5]);
 
     const claim = await fleet.patina(
       "handoff",
@@ -203,11 +209,11 @@ describe("one of three workers", needsRealNetwork("haproxy"), () => {
     );
     expect(claim).toMatchObject({ status: 0 });
     await put(peer, "api", 2, "stopped");
-    await untilLists("api", [1, 4, 5, 6]);
+    await untilPrefersOwn([1, 5]);
     await peer.client.request(`/v1/workers/${own.name}/drain`, { method: "POST" });
     await untilLists("api", [4, 6]);
     await peer.client.request(`/v1/workers/${own.name}/resume`, { method: "POST" });
-    await untilLists("api", [1, 4, 5, 6]);
+    await untilPrefersOwn([1, 5]);
     await peer.client.request(`/v1/workers/${own.name}`, { method: "DELETE" });
     await untilLists("api", [4, 6]);
   });

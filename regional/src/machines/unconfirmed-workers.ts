@@ -56,7 +56,8 @@ export class UnconfirmedWorkers {
     const ownState = {
       worker: database.owners.self.worker,
       isCurrent: replica.may("count-as-current"),
-      isCutOff: replica.is("minority"),
+      // A peer that returns from an isolation accuses all others for a moment, which must not clear its own record.
+      isCutOff: replica.is("minority") && !this.#liveness.isMerelySuspecting,
       hasCaughtUpWith: (node: string, untilMs: number) => this.#daemon.hasCaughtUpWith(node, untilMs),
       awaitsLeasesOf: (node: string) => this.#awaitsLeasesOf(node),
     };

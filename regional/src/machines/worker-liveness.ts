@@ -351,6 +351,11 @@ export class WorkerLiveness {
     return isDistinctHost(this.#daemon);
   }
 
+  /** Whether this agent would reach a majority if its current suspicions turned out to be false. */
+  get isMerelySuspecting(): boolean {
+    return this.#health.reach.isMerelySuspecting;
+  }
+
   /** Since when this agent has been "cut off": able to reach less than half of its region. Undefined if it is not. */
   get cutOffSinceMs(): number | undefined {
     return this.#health.reach.minoritySinceMs;

@@ -39,7 +39,7 @@ const changesOf = (lists: readonly string[]): string[] => lists.filter((it, at) 
 const repeated = (steps: string, times: number): string => Array<string>(times).fill(steps).join("; ");
 const [ALL, WITHOUT_B] = ["a1 b1 c1", "a1 c1"];
 const FLAP = "cut b; wait 9s; heal; wait 5s";
-const SEEDS = Array.from({ length: sized(1, 10) }, (_, n) => n + 1);
+const SEEDS = Array.from({ length: sized(4, 10) }, (_, n) => n + 1);
 
 test("a worker whose changes stop arriving is demoted after about eight seconds, and stays up", async () => {
   const { lists, demotions, problems, states } = await play("wait 1s", "stall b; wait 40s", "a");

@@ -79,9 +79,7 @@ for (const size of thisPartOf(SIZES)) {
 
     const demoted = suspectedDemotions(running);
     const wronglyDemoted = demoted.filter((worker) => !lost.some(({ name }) => name === worker));
-    await annotate(
-      `${demoted.length} demotions of suspected workers, ${wronglyDemoted.length} of them of running ones`,
-    );
+    console.log(`${demoted.length} demotions of suspected workers, ${wronglyDemoted.length} of them of running ones`);
     // Every agent demotes by itself, so one false suspicion that spreads counts once for each of them.
     expect(wronglyDemoted.length).toBeLessThan(running.length);
   });

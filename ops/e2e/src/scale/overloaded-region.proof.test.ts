@@ -13,9 +13,7 @@ const ROWS_PER_LOAD = 2000;
 const OVERLOAD_MS = 60_000;
 const WITHIN_MS = 180_000;
 
-test("six agents share their cores with busy loops and bulk loads, and keep their machines listed", async ({
-  annotate,
-}) => {
+test("six agents share their cores with busy loops and bulk loads, and keep their machines listed", async () => {
   const fleet = await startQuietFleet({ iad: HOSTS }, {}, { initFlags: ["--standalone"] });
   onTestFinished(async () => fleet.stop());
   await fleet.machines.spread("web", HOSTS, fleet.workers);
@@ -41,7 +39,7 @@ test("six agents share their cores with busy loops and bulk loads, and keep thei
   await Promise.all([...fleet.workers.slice(0, 2).map(load), until("the overload is over", look, WITHIN_MS)]);
 
   const demotions = suspectedDemotions(fleet.workers).length;
-  await annotate(`${demotions} demotions; ${seen.withSuspect} of ${seen.lists} lists avoided a suspected worker`);
+  console.log(`${demotions} demotions; ${seen.withSuspect} of ${seen.lists} lists avoided a suspected worker`);
   expect(seen.lists).toBeGreaterThanOrEqual(HOSTS * 5);
   expect(seen.withSuspect / seen.lists).toBeLessThanOrEqual(0.01);
 });

@@ -40,8 +40,9 @@ export const PLANTED_DEMOTIONS = [
     file: "packages/endpoints/src/worker-health.ts",
     from: 'if (previousPresence !== "silent") return true;',
     to: "return true;",
+    test: "packages/endpoints/src/worker-health.test.ts",
   },
-].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.sized.cpu.slow.test.ts" }));
+].map((bug) => ({ test: "ops/sim/src/hosts/demotion.sized.cpu.slow.test.ts", ...bug }));
 
 export const PLANTED_FAILOVERS = [
   {

@@ -157,6 +157,12 @@ describe("probes of the API port", () => {
     expect(statesAt(6000, withPeer("dead"), witnesses)[2]).toBe("doubted");
   });
 
+  test("that prove nothing leave a silent host out when the majority is lost", () => {
+    const witnesses = withVerdicts({});
+    statesAt(0, seen("alive", "alive", "dead"), witnesses);
+    expect(statesAt(1000, seen("alive", "dead", "dead"), witnesses)).toEqual(["up", "doubted", "silent"]);
+  });
+
   test("shorten no grace period, and declare no suspect dead", () => {
     const witnesses = withVerdicts({ b: "unanswered", c: "unanswered", d: "unanswered" });
     const states = statesAt(0, seen("alive", "suspect", undefined, "left"), witnesses);

@@ -51,7 +51,7 @@ async function seenAs(member: Host, state: string): Promise<string[]> {
 
 for (const size of thisPartOf(SIZES)) {
   const title = `${size} agents form one region, take writes, lose ten members, and end with equal rows`;
-  test(title, { ...needsRoomFor(size), timeout: 40 * MINUTE_MS }, async ({ annotate }) => {
+  test(title, { ...needsRoomFor(size), timeout: 40 * MINUTE_MS }, async () => {
     const fleet = await Fleet.start(openRegion(0, NO_CHECKPOINTS));
     onTestFinished(async () => fleet.stop());
     const members = await Promise.all(Array.from({ length: size }, async () => fleet.install("iad")));

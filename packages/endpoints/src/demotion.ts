@@ -70,15 +70,19 @@ export function findDemoted<Machine extends HealthyMachine>(
     if (filter === "own-tags") group.confirmedTags.add(tagSetOf(machine.row));
   }
 
+  const isReplaceable = (machine: Machine, cause: string): boolean => {
+    // The clients probably cannot reach this machine at all, so any confirmed one serves them better.
+    if (cause === UNREACHED) return regionsWithConfirmed.has(machine.endpoint.region);
+    const group = groups.get(replacementGroup(machine));
+    if (group === undefined || !hasEnoughWeight(group, cause)) return false;
+    const needsSameTags = cause === SUSPECTED && filter === "own-tags";
+    return !needsSameTags || group.confirmedTags.has(tagSetOf(machine.row));
+  };
+
   const demoted = new Map<Machine, string>();
   for (const machine of healthy) {
     const cause = causeOf(machine);
-    // The clients probably cannot reach this machine at all, so any other one serves them better.
-    if (cause === UNREACHED && regionsWithConfirmed.has(machine.endpoint.region)) demoted.set(machine, cause);
-    const group = cause === undefined ? undefined : groups.get(replacementGroup(machine));
-    if (cause === undefined || group === undefined || !hasEnoughWeight(group, cause)) continue;
-    const lacksTags = cause === SUSPECTED && filter === "own-tags" && !group.confirmedTags.has(tagSetOf(machine.row));
-    if (!lacksTags) demoted.set(machine, cause);
+    if (cause !== undefined && isReplaceable(machine, cause)) demoted.set(machine, cause);
   }
   return demoted;
 }

@@ -4,7 +4,7 @@
  *
  * 1. evaluates each machine by itself: its address, its state, and the health of its worker and registrar;
  * 2. marks the machines of unreachable regions as `critical`, if a better region can take their traffic;
- * 3. does the same for unconfirmed workers, which may have failed or sent late changes, if other workers can replace them;
+ * 3. does the same for unconfirmed workers, if other workers can replace them;
  * 4. chooses the machines that get traffic.
  *
  * Ordering and filtering for a particular client happen later.

@@ -4,6 +4,7 @@
  */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
+import { addLocalAppsRoutes } from "@patina/daemon";
 import { LINK_PATH, linkSocket, streamWatch, type Watches, watchSocket } from "@patina/view-io";
 import { Hono } from "hono";
 import { featureContext } from "./feature-context.js";
@@ -26,6 +27,7 @@ export function buildApi(components: Components, { routerDriver, watches }: Look
   addIndexRoutes(routes, { ...shared, metrics });
   addAuditRoutes(routes, { index: new IndexRows(daemon.database), memoryIndex, indexLoader });
   addRevokedHostsRoute(routes, daemon);
+  addLocalAppsRoutes(routes, daemon);
   addRetireRoute(routes, shared);
   // Add the lookup routes. `routerDriver` fetches an app's instances from its regions, and caches the instances.
   const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, indexLoader });

@@ -4,6 +4,7 @@
  */
 import { type DirectRoute, type ExtraHandlers, serve } from "@patina/api";
 import { API } from "@patina/contract";
+import { addLocalAppsRoutes } from "@patina/daemon";
 import { addEndpointsRoute, LINK_PATH, linkSocket, watchSocket } from "@patina/view-io";
 import { Hono } from "hono";
 import { appCount, appList } from "./machines/app-list.js";
@@ -34,6 +35,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   addInstancesRoute(app, parts);
   addCatalogRoute(app, regionStreams);
   addWorkerRoutes(app, parts);
+  addLocalAppsRoutes(app, parts.daemon);
   addMoveRoutes(app, parts.daemon);
   return { routes: app, handlers: { direct: fastPath, sockets: webSocketsByPath(parts) } };
 }

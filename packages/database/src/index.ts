@@ -65,7 +65,7 @@ export { ownerName } from "./rows/role-columns.js";
 export type { RowRewrite } from "./workers/dropped-rows.js";
 export { deletionOf, type WorkerRow } from "./workers/worker-rows.js";
 export { WORKERS_TABLE_NAME } from "./tables/workers.js";
-export { ORDERS } from "./tables/orders.js";
+export { isLocalAppsRow, ORDERS } from "./tables/orders.js";
 export {
   EVENT_ROWS,
   eventEndRow,

@@ -37,6 +37,8 @@ export interface OrderDetails {
   readonly transfer: readonly string[];
   /** A setting of the region: how many seconds a worker may stay away before it is removed. */
   readonly "auto-remove": number;
+  /** A setting of the cluster: the apps that match this pattern are local. */
+  readonly [localApp: `local-app/${string}`]: undefined;
   /**
    * The times at which the node took the name over from another host. The order's `atMs` is when it first got the name.
    */

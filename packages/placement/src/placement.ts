@@ -92,6 +92,8 @@ export interface Placement {
   readonly regions: readonly PlacedRegion[];
   /** Regions without a full, usable answer, with the reason. `regions` may still show what is known about them. */
   readonly missing: readonly Missing[];
+  /** Set for a local app. `regions` still has every region, but `endpoints` come only from the caller's. */
+  readonly local?: true;
   /** With `wait`: whether a region that holds the write has answered. Until then the placement is incomplete. */
   readonly hasWaited?: boolean;
   /**

@@ -29,7 +29,7 @@ Actions:
   Restores      restore, rollback, rebuild, readmit, recover
   Rows          undo, import, replay, dismiss, discard, rewrite, claim, delete, abandon, release
   Schemas       schema, drop
-  Traffic       drain, resume, shutdown, boot, switch
+  Traffic       drain, resume, shutdown, boot, switch, local-apps
   Hosts         remove, evict, adopt, auto-remove
   Regions       transfer, split, forget, retire, withdraw
   Credentials   issue, extend, revoke, enrol, rotate

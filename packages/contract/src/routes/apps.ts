@@ -6,15 +6,17 @@
  * Two tiers of agents serve the routes: workers (`regional`) and routers (`global`). The comments in the first route
  * explain the fields of a declaration.
  */
+import { LOCAL_PATTERN, LOCAL_PATTERNS_MAX } from "@patina/endpoints";
 import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
 import { declare } from "../route.js";
-import { named } from "../schema.js";
+import { lazy, named } from "../schema.js";
 import {
   availabilityFields,
   endpointList,
   instancesFields,
   keepAlive,
+  localFlag,
   placement,
   result,
   watchLine,
@@ -27,7 +29,7 @@ export const APPS_PAGE_MAX = 1000;
 export const HISTORY_PAGE = { usual: 500, max: 10_000 } as const;
 
 const NEAR = text(
-  "Sorts by distance from this region, or from latitude,longitude. At a worker, the default is its own region.",
+  "Sorts by distance from this region, or from latitude,longitude. At a worker, the default is its own region. A local app's endpoints come only from this region.",
 );
 const REGIONS = text("Only these regions, separated by commas.");
 const WAIT = text("The ACTOR_ID:VERSION of a write. The response is delayed until the region has that write.");
@@ -46,6 +48,10 @@ const historyEnd = () => {
     more: z.boolean().describe("True if the list was truncated at the limit."),
   };
 };
+
+const localApps = named("LocalApps", () =>
+  z.object({ patterns: z.array(z.string()).describe("Names and patterns such as `*-db`, sorted and in lower case.") }),
+);
 
 export const appRoutes = declare({
   getPlacement: {
@@ -115,12 +121,32 @@ export const appRoutes = declare({
         app: z.string(),
         result: result(),
         complete: z.boolean(),
+        local: localFlag(),
         regions: z.array(region),
         machines: z
           .array(machine)
           .describe("Up to 100 of the machines that receive traffic, beginning with one for each region and weight."),
       });
     }),
+  },
+  getLocalApps: {
+    at: "GET /v1/local-apps",
+    summary: "Lists the apps whose lookups stay in the caller's region, according to this cluster.",
+    right: "read",
+    guestsAt: "global",
+    answer: localApps,
+  },
+  changeLocalApps: {
+    at: "POST /v1/local-apps",
+    summary: "Changes this cluster's local apps. Send the same request to every cluster.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() => {
+      const pattern = z.string().regex(LOCAL_PATTERN, "must have 1 to 255 characters, without commas or spaces");
+      const patterns = z.array(pattern).max(LOCAL_PATTERNS_MAX).optional();
+      return z.strictObject({ add: patterns, remove: patterns });
+    }),
+    answer: localApps,
   },
   watchApp: {
     at: "GET /v1/apps/:app/watch",

@@ -185,6 +185,7 @@ export const tierRoutes = declare({
       z.object({
         written: z.int(),
         revoked: z.string().optional().describe(`A digest of the revoked hosts. ${NEWER}`),
+        has_local_apps: z.literal(true).optional().describe("Set if the routers have declared any app local."),
       }),
     ),
   },

@@ -159,6 +159,9 @@ export const result = named("Result", () =>
   z.enum(["found", "absent", "unknown"]).describe("`absent` is certain. After `unknown`, retry."),
 );
 
+export const localFlag = () =>
+  z.literal(true).optional().describe("Set for a local app, whose endpoints come only from the caller's region.");
+
 export const placement = named("Placement", () =>
   z.object({
     app: z.string(),
@@ -168,6 +171,7 @@ export const placement = named("Placement", () =>
     missing: z
       .array(missingRegion())
       .describe("Regions that did not answer. `regions` may list them too, from the index."),
+    local: localFlag(),
     endpoints: z
       .array(endpoint())
       .optional()
@@ -181,6 +185,7 @@ export const endpointList = named("EndpointList", () =>
     app: z.string(),
     result: result(),
     complete: z.boolean().describe("Whether changes are arriving from every region that has the app."),
+    local: localFlag(),
     endpoints: z
       .array(endpoint())
       .optional()

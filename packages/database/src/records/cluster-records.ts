@@ -111,6 +111,8 @@ export const ORDER_RECORDS = {
   transfer: { ...inOrdersTable("transfer"), details: nodesCodec, lifetime: "counts for an hour" },
   /** The region's setting for how long a worker may stay away before it is removed. */
   autoRemove: { ...inOrdersTable("auto-remove"), details: secondsCodec, lifetime: "until it is set to `never`" },
+  /** The cluster's setting that the apps with a matching name are local. Routers have this kind of order too. */
+  localApp: { ...inOrdersTable("local-app/<pattern...>"), details: emptyCodec, lifetime: "until it is removed" },
   /** The times at which the node took the worker name over from another host. */
   tenure: { ...inOrdersTable("tenure/<node>"), details: timesCodec, lifetime: "for ever" },
   /** How long a host has been away, and how far its automatic removal has progressed. */

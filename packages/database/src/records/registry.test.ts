@@ -23,6 +23,7 @@ const RELEASED: readonly (readonly [kind: string, key: string, details?: string]
   ["removal", "removal", "0a1b,2c3d"],
   ["transfer", "transfer", "0a1b"],
   ["autoRemove", "auto-remove", "600"],
+  ["localApp", "local-app/*-db", ""],
   ["tenure", "tenure/0a1b", "1700,1800"],
   ["absence", "absence/0a1b", '{"awayMs":7,"isRemoved":true,"droppedIn":2}'],
   ["clearing", "clearing/0a1b", ""],

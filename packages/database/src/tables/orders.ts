@@ -3,8 +3,8 @@
  * active until it is cancelled. Orders are rows of a replicated table, so any agent can accept one, even for a worker
  * that is down. The active orders are cached in memory.
  */
-import type { RowWrite } from "@patina/base";
-import type { OrderDetails, OrderKind, Orders } from "@patina/endpoints";
+import type { ChangedRow, RowWrite } from "@patina/base";
+import { LocalApps, type OrderDetails, type OrderKind, type Orders, WHOLE_REGION } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { ORDER_RECORDS } from "../records/cluster-records.js";
 import type { DetailsCodec } from "../records/kind.js";
@@ -30,20 +30,40 @@ export const ORDERS_TABLE: TableSchema = parseSystemTable(
 /** The table's names: `table` is for writes, and `rows` is for SQL queries. */
 export const ORDERS = { table: ORDERS_TABLE.name, rows: rowsTable(ORDERS_TABLE.name) } as const;
 
+const LOCAL_APP_KEY = ORDER_RECORDS.localApp.key;
+
+export function isLocalAppsRow({ table, key: [, kind] }: ChangedRow): boolean {
+  return table === ORDERS.table && LOCAL_APP_KEY.partsIn(String(kind)) !== undefined;
+}
+
 export class WorkerOrders {
+  /** The cluster's local apps. Undefined if it has never had any, in which case a region copies the routers' record. */
+  localApps: LocalApps | undefined;
   readonly #read: PreparedStatement;
+  readonly #readLocalApps: PreparedStatement;
   readonly #byWorker = new Map<string, Orders>();
 
   constructor(db: Database) {
     const sql = `SELECT worker, kind, detail, at FROM ${ORDERS.rows} WHERE active <> 0`;
     this.#read = db.prepare(`${sql} AND worker = ?`).raw();
+    this.#readLocalApps = db
+      .prepare(`SELECT kind, active <> 0 FROM ${ORDERS.rows} WHERE worker = ? AND ${LOCAL_APP_KEY.sql}`)
+      .raw();
     this.#put(db.prepare(sql).raw().all());
+    this.#reloadLocalApps();
   }
 
   /** Refreshes the cache. Call it after this worker's orders have changed. */
   reload(worker: string): void {
     this.#byWorker.delete(worker);
     this.#put(this.#read.all(worker));
+    if (worker === WHOLE_REGION) this.#reloadLocalApps();
+  }
+
+  #reloadLocalApps(): void {
+    const rows = this.#readLocalApps.all(WHOLE_REGION) as [kind: string, isActive: number | bigint][];
+    const active = rows.flatMap(([kind, isActive]) => (isActive ? (LOCAL_APP_KEY.partsIn(kind) ?? []) : []));
+    this.localApps = rows.length === 0 ? undefined : new LocalApps(active);
   }
 
   #put(rows: readonly unknown[]): void {

@@ -18,8 +18,9 @@ export function reloadSystemCaches(caches: SystemCaches, changedRows: readonly C
   for (const { table, key } of changedRows) {
     if (table === MEMBERS_TABLE.name) caches.members.reload(String(key[0]));
     else if (table === WORKERS_TABLE_NAME) caches.workers.reload(String(key[0]));
-    else if (table === ORDERS.table) caches.orders.reload(String(key[0]));
   }
+  const withNewOrders = changedRows.filter(({ table }) => table === ORDERS.table).map(({ key }) => String(key[0]));
+  for (const worker of new Set(withNewOrders)) caches.orders.reload(worker);
   const moved = changedRows.filter(({ table }) => table === MOVES_TABLE.name);
   if (moved.length > 0) caches.moves.reload(moved.map(({ key }) => key));
 }

@@ -1,0 +1,68 @@
+/**
+ * Serves and changes a cluster's record of local apps, for workers and routers alike. Each pattern is an order of its
+ * own, so that two operators' changes merge, and a change at a lagging agent cannot erase a pattern that it lacks.
+ */
+import { admittedRequestOf, bodyOf, serve } from "@patina/api";
+import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
+import { isLocalAppsRow } from "@patina/database";
+import { LOCAL_PATTERNS_MAX, LocalApps, WHOLE_REGION } from "@patina/endpoints";
+import type { Hono } from "hono";
+import type { Daemon } from "./daemon.js";
+
+interface Change {
+  readonly add?: readonly string[] | undefined;
+  readonly remove?: readonly string[] | undefined;
+}
+
+export function addLocalAppsRoutes(app: Hono, daemon: Daemon): void {
+  const record = () => ({ patterns: [...(daemon.database.orders.localApps?.patterns ?? [])] });
+  serve(app, API.getLocalApps, record);
+  serve(app, API.changeLocalApps, async (c) => {
+    await changeLocalApps(daemon, admittedRequestOf(c), await bodyOf(c, API.changeLocalApps));
+    return record();
+  });
+}
+
+/** Writes the change in one transaction, and records an event. Throws `bad-request`, and the errors of a write. */
+export async function changeLocalApps(
+  daemon: Daemon,
+  actor: Parameters<Daemon["events"]["runAndRecord"]>[0],
+  change: Change,
+): Promise<void> {
+  const { orders } = daemon.database;
+  const [added, removed] = [new LocalApps(change.add).patterns, new LocalApps(change.remove).patterns];
+  assertValid(orders.localApps?.patterns ?? [], added, removed);
+  const { wallMs } = daemon.now();
+  const rows = [
+    ...added.map((it) => orders.buildWrite(WHOLE_REGION, `local-app/${it}`, wallMs, undefined)),
+    ...removed.map((it) => orders.buildCancellation(WHOLE_REGION, `local-app/${it}`, wallMs)),
+  ];
+  const subject = Object.entries({ add: added, remove: removed })
+    .flatMap(([verb, patterns]) => (patterns.length === 0 ? [] : `${verb} ${patterns.join(", ")}`))
+    .join("; ");
+  await daemon.events.runAndRecord(actor, { action: "local-apps", subject }, async () => {
+    const outcome = await daemon.write({ kind: "rows", rows });
+    if (!outcome.ok) throw outcome.error;
+  });
+}
+
+function assertValid(current: readonly string[], added: readonly string[], removed: readonly string[]): void {
+  if (added.length + removed.length === 0)
+    throw new AppError("bad-request", "the request names no pattern", { hint: 'Send {"add": ["db"]}, for example.' });
+  const contradicted = added.find((it) => removed.includes(it));
+  if (contradicted !== undefined)
+    throw new AppError("bad-request", `${contradicted} is both added and removed`, { hint: "Name it only once." });
+  const count = new Set([...current, ...added].filter((it) => !removed.includes(it))).size;
+  // Concurrent requests can exceed the limit together, and a removal must then still work.
+  if (count > Math.max(LOCAL_PATTERNS_MAX, current.length))
+    throw new AppError("bad-request", `a cluster can have ${LOCAL_PATTERNS_MAX} patterns of local apps, not ${count}`, {
+      hint: "Replace several names with a pattern such as `*-db`.",
+    });
+}
+
+export function onLocalAppsChanged(daemon: Pick<Daemon, "onEvent">, listener: () => void): void {
+  daemon.onEvent((event) => {
+    if (event.kind === "changed" && event.rows.some(isLocalAppsRow)) listener();
+  });
+}

@@ -8,7 +8,7 @@
  *
  * An operator can turn off a feature or some index rows with an emergency "switch".
  */
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import { defaultRouterConfig } from "@patina/placement";
 import { MemoryIndex, type RouterMap } from "@patina/router";
 import { CleanupStack, systemNow } from "@patina/system";
@@ -116,6 +116,7 @@ export class GlobalTier {
     const routerDriver: RouterDriver = new RouterDriver({
       map: () => indexForLookup(components),
       switches: () => files.switches,
+      isLocal: (app) => daemon.database.orders.localApps?.has(app) === true,
       onWrongRow: (wrongRow) => repairRequests.reportWrongRow(wrongRow),
       onUpdate: countAppUpdate,
       metrics,
@@ -131,6 +132,7 @@ export class GlobalTier {
     this.#closing.add(() => watches.close());
     // Tell the cache whenever an app's index rows change, because the app may now run in other regions.
     memoryIndex.follow((changedApp) => router.source.onIndexEntriesChanged(changedApp));
+    onLocalAppsChanged(daemon, () => router.source.onLocalAppsChanged());
     return { routerDriver, watches };
   }
 }

@@ -81,7 +81,9 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const write = heartbeatWrite(region, validated, sentMs, systemNow().wallMs);
       const written = await writeRows(daemon, [write]);
       // The digest lets the publisher notice that its list of revoked hosts differs from this router's.
-      return { written, revoked: revokedDigest(daemon.access.revocations, region) };
+      const revoked = revokedDigest(daemon.access.revocations, region);
+      const hasLocalApps = (daemon.database.orders.localApps?.patterns.length ?? 0) > 0;
+      return { written, revoked, ...(hasLocalApps && { has_local_apps: true as const }) };
     }),
   );
 }

@@ -15,6 +15,7 @@ export interface RouterDriverOptions {
   readonly map: () => RouterMap;
   /** Returns what an operator has turned off at this router. */
   readonly switches: () => Switches;
+  readonly isLocal: (app: string) => boolean;
   readonly metrics: RouterMetrics;
   readonly onWrongRow: (wrongRow: WrongRow) => void;
   /** Called whenever an app's state arrives from a region. */

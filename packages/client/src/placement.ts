@@ -35,6 +35,8 @@ export interface Placement {
   readonly complete?: boolean;
   /** The regions that did not respond. Watches omit this field. */
   readonly missing?: EndpointList["missing"];
+  /** Set for a local app, whose endpoints come only from the caller's region. Watches omit this field. */
+  readonly local?: true;
   /** Whether a region that has the awaited write has responded. Set only if the request waits for a write. */
   readonly hasWaited?: boolean;
 }
@@ -47,6 +49,8 @@ export interface EndpointList {
   readonly endpoints: readonly Endpoint[];
   /** False if a region did not respond, and may have more machines. */
   readonly complete: boolean;
+  /** Set for a local app, whose endpoints come only from the caller's region. */
+  readonly local?: true;
   /** The most by which the list can be out of date. */
   readonly ageMs: number;
   /** The regions that did not respond. */

@@ -81,7 +81,7 @@ export {
   sourceOfCluster,
   WORKER_SOURCES,
 } from "./leases.js";
-export { LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.js";
+export { CALLER_UNKNOWN, LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.js";
 export { locateMachines } from "./machine-locations.js";
 export {
   areAboutSameMachine,

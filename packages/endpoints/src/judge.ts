@@ -53,17 +53,18 @@ const NOT_SILENT = -Infinity;
 
 /**
  * Evaluates every machine that has an address, including those that get no traffic. `filter` removes no machine, and
- * matters only in step 3.
+ * matters only in step 3. If the app `isLocal`, its regions cannot replace each other, so each fails open by itself.
  */
 export function listMachines(
   regions: readonly RegionMachines[],
   rules: EndpointRules,
   onlyRegions?: string | readonly string[],
   filter: ClientFilter = () => true,
+  isLocal = false,
 ): ListedMachine[] {
   const evaluated = evaluateMachines(regions, rules, onlyRegions);
   const machines = demoteUnconfirmed(markLostRegions(evaluated, regions), regions, filter);
-  const used = new Set([...chooseForTraffic(machines), ...keptForTheirRegion(machines, regions)]);
+  const used = new Set([...chooseForTraffic(machines), ...keptForTheirRegion(machines, regions, isLocal)]);
   return machines.map((machine) => {
     const { endpoint, row, isStarted, reason, check, isSuspected } = machine;
     // Node 20 takes several times as long for an object that begins with a spread, and this runs for each machine of
@@ -177,16 +178,19 @@ function chooseForTraffic(machines: readonly EvaluatedMachine[]): readonly Evalu
 
 /**
  * One agent's failure to reach a worker must not send traffic to another region. A region without a healthy machine
- * therefore fails open to such workers, even if other regions have healthy machines.
+ * therefore fails open to such workers, even if other regions have healthy machines. For a local app, it fails open to
+ * any unreachable worker or registrar.
  */
 function keptForTheirRegion(
   machines: readonly EvaluatedMachine[],
   regions: readonly RegionMachines[],
+  isLocal: boolean,
 ): EvaluatedMachine[] {
   return regions.flatMap(({ region, out, contact }) => {
-    if (out?.unreached === undefined || contact === "lost") return [];
+    if ((!isLocal && out?.unreached === undefined) || contact === "lost") return [];
     const started = machines.filter(({ endpoint, isStarted }) => isStarted && endpoint.region === region);
     if (started.some(isHealthy)) return [];
+    if (isLocal) return started.filter(({ reason }) => canFailOpen(reason));
     return started.filter(({ endpoint, reason }) => isMerelyUnreached(endpoint.worker, reason, out));
   });
 }

@@ -11,6 +11,12 @@ export const LOCAL_PATTERNS_MAX = 256;
 /** Commas and spaces are rejected, so that a list in one argument is not taken for a name that no app has. */
 export const LOCAL_PATTERN = /^[^\s,\p{Cc}]{1,255}$/u;
 
+/** The entry in `missing` with which a router, which is in no region, declines a lookup of a local app. */
+export const CALLER_UNKNOWN = {
+  region: "(the caller's)",
+  reason: "the app is local, and this router does not know the caller's region: name a region, or ask a worker",
+};
+
 export class LocalApps {
   /** In lower case, and sorted, so that two clusters' lists can be compared. */
   readonly patterns: readonly string[];

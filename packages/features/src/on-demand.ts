@@ -5,7 +5,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import { Catalog, defaultCatalogLimits } from "@patina/view";
@@ -41,7 +41,10 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
 /** Creates the catalog, subscribes it to every region, and raises a health warning while it is incomplete. */
 function startCatalog(daemon: Daemon, parts: CatalogParts): FollowedCatalog {
   const { rules, keepMs } = parts;
-  const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax: defaultCatalogLimits.machinesMax });
+  const { machinesMax } = defaultCatalogLimits;
+  const isLocal = (app: string): boolean => daemon.database.orders.localApps?.has(app) === true;
+  const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax, isLocal });
+  onLocalAppsChanged(daemon, () => catalog.onLocalAppsChanged());
   parts.onRegion(catalog.setRegion.bind(catalog));
   daemon.onStop(() => catalog.close());
   daemon.watchFinding("partial-catalog", () => describeGaps(catalog), PARTIAL_SECONDS);

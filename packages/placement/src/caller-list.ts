@@ -3,9 +3,10 @@
  * DNS and xDS all use `callerList`, so they give a client the same machines.
  */
 import { hash32 } from "@patina/base";
-import { type Endpoint, WEIGHTS } from "@patina/endpoints";
+import { CALLER_UNKNOWN, type Endpoint, WEIGHTS } from "@patina/endpoints";
 import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.js";
 import { listRegions } from "./caller-regions.js";
+import { isConfined, regionsInScope, withGapsOfRegion } from "./caller-scope.js";
 import { evaluateHealth } from "./candidates.js";
 import { judgeList } from "./list-verdict.js";
 import type { Plan } from "./lookup-plan.js";
@@ -13,6 +14,7 @@ import { isUnchanged } from "./merge.js";
 import type { Placement } from "./placement.js";
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
+  readonly local: Placement["local"] | undefined;
   /** Undefined if the result is `unknown`, since an empty list means that no machine runs. */
   readonly endpoints: readonly Endpoint[] | undefined;
   /** The selected regions that have the app, in the order of `endpoints`. */
@@ -33,7 +35,23 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
 const SHARE_DIGITS = 6;
 
 export function callerList(known: KnownApp, selection: EndpointSelection, viewpoint: Viewpoint): CallerList {
-  const { app, result, complete, missing } = known.placement;
+  if (!isConfined(known, selection)) return listFor(known, selection, viewpoint);
+  const [region] = regionsInScope(known, selection, viewpoint) ?? [];
+  if (region === undefined) return listForUnknownCaller(known);
+  return listFor(withGapsOfRegion(known, region, viewpoint), { ...selection, regions: [region] }, viewpoint);
+}
+
+/** An app that runs nowhere is absent for every caller. */
+function listForUnknownCaller({ placement: { app, result } }: KnownApp): CallerList {
+  const withoutMachines = { app, local: true as const, regions: [], isPlain: true };
+  if (result === "absent")
+    return { ...withoutMachines, result, complete: true, missing: [], endpoints: [], isTold: true };
+  const missing = [CALLER_UNKNOWN];
+  return { ...withoutMachines, result: "unknown", complete: false, missing, endpoints: undefined, isTold: false };
+}
+
+function listFor(known: KnownApp, selection: EndpointSelection, viewpoint: Viewpoint): CallerList {
+  const { app, result, complete, missing, local } = known.placement;
   const { nearest } = selection;
   const machines = evaluateHealth(known, selection, viewpoint);
   const regions = listRegions(known.placement, machines, selection, viewpoint);
@@ -47,6 +65,7 @@ export function callerList(known: KnownApp, selection: EndpointSelection, viewpo
   const newlyMissing = omissions.filter((it) => !missing.some(({ region }) => region === it.region));
   return {
     app,
+    local,
     result: isUnknown ? "unknown" : result,
     complete: complete && !isUnknown && omissions.length === 0,
     missing: [...missing, ...newlyMissing],
@@ -92,21 +111,29 @@ export function withEndpoints(
   selection: Pick<EndpointSelection, "near" | "regions">,
   viewpoint: Viewpoint,
 ): Placement {
-  const { endpoints } = callerList(known, selection, viewpoint);
-  return endpoints === undefined ? known.placement : { ...known.placement, endpoints };
+  const { placement } = known;
+  const { endpoints, missing } = callerList(known, selection, viewpoint);
+  if (endpoints !== undefined) return { ...placement, endpoints };
+  if (!missing.includes(CALLER_UNKNOWN)) return placement;
+  return { ...placement, result: "unknown", complete: false, missing: [...placement.missing, CALLER_UNKNOWN] };
 }
 
 /**
  * Adds the endpoint list to a router's placement. `earlier` is the previous response to the same request. If nothing
  * has changed, `earlier` itself is returned, so that data derived from that object can be reused.
  */
-export function placementResponse(plan: Plan, placement: Placement, earlier?: Placement): Placement {
-  if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;
-  return withEndpoints(
-    { placement, hasPartialMap: !plan.complete },
-    { regions: plan.regions },
-    { rules: plan.endpointRules },
-  );
+export function placementResponse(
+  plan: Plan,
+  placement: Placement,
+  earlier?: Placement,
+  caller: Pick<EndpointSelection, "near"> & Pick<Viewpoint, "places"> = {},
+): Placement {
+  if (earlier !== undefined && earlier.local === placement.local && isUnchanged(earlier, placement)) return earlier;
+  const known = { placement, hasPartialMap: !plan.complete };
+  const { regions, endpointRules: rules } = plan;
+  // The plan has already ordered the regions for the caller, so its location matters only if the app is local.
+  if (!isConfined(known, plan)) return withEndpoints(known, { regions }, { rules });
+  return withEndpoints(known, { near: caller.near }, { ...caller, rules });
 }
 
 type Nearest = NonNullable<EndpointSelection["nearest"]>;

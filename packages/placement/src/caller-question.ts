@@ -14,8 +14,11 @@ export interface EndpointSelection {
   readonly near?: Near | undefined;
   /** Selects the machines that have all of these tags. The tags are in lower case. */
   readonly tags?: readonly string[];
-  /** Limits the list to the named regions, or to the first region that would get traffic. */
-  readonly regions?: readonly string[] | "first" | undefined;
+  /**
+   * Limits the list to the named regions, or to the `first` region that would get traffic. `all` is the default, except
+   * for a local app, whose list otherwise has only the caller's region.
+   */
+  readonly regions?: readonly string[] | "first" | "all" | undefined;
   /** Limits the list to `count` machines. `seed` differs between agents, so that they choose different machines. */
   readonly nearest?: { readonly count: number; readonly seed: string } | undefined;
   /** Leaves out unreachable (lost) regions instead of listing them last, for callers that use every listed machine. */
@@ -66,5 +69,5 @@ export interface ListedRegion extends RegionShare {
 
 /** The regions that the caller has named, or undefined if any region may be chosen. */
 export function requestedRegionNames({ regions }: EndpointSelection): readonly string[] | undefined {
-  return regions === "first" ? undefined : regions;
+  return typeof regions === "string" ? undefined : regions;
 }

@@ -131,7 +131,7 @@ function requestedRegions(
   requested: EndpointSelection["regions"],
   spills: boolean,
 ): readonly RankedRegion[] {
-  if (requested === undefined) return ranked;
+  if (requested === undefined || requested === "all") return ranked;
   if (requested !== "first") return ranked.filter(({ region }) => requested.includes(region));
   const firstWithTraffic = sharesOf(ranked, spills).find(({ seats }) => seats > 0);
   const chosen = firstWithTraffic?.region ?? ranked[0]?.region;

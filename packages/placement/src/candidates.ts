@@ -38,6 +38,7 @@ interface EvaluationOptions {
    * `primary` may be outdated. A client that asks for `primary` keeps that machine unless another one has the tag too.
    */
   readonly tags?: readonly string[] | undefined;
+  readonly isLocal: boolean;
   /** Shuffles each region's machines deterministically. Without a seed, they are sorted by id. */
   readonly seed: string | undefined;
 }
@@ -53,20 +54,22 @@ export function evaluateHealth(
   selection: EndpointSelection,
   { rules }: Viewpoint,
 ): Candidates {
+  const isLocal = placement.local === true;
   return candidatesOf(placement.regions, {
     rules,
-    among: regionsToEvaluate(selection),
+    isLocal,
+    among: regionsToEvaluate(selection, isLocal),
     tags: tagsThatAffectHealth(placement, selection),
     seed: selection.nearest?.seed,
   });
 }
 
 /** Undefined means all regions. */
-function regionsToEvaluate(selection: EndpointSelection): readonly string[] | undefined {
+function regionsToEvaluate(selection: EndpointSelection, isLocal: boolean): readonly string[] | undefined {
   const { tags = [] } = selection;
   // A tag can move between regions. If a database's tag `primary` has moved from an unreachable worker in iad to fra,
-  // evaluating only iad would fail open to the former primary.
-  if (tags.length > 0) return undefined;
+  // evaluating only iad would fail open to the former primary. A local app has a primary in each region instead.
+  if (tags.length > 0 && !isLocal) return undefined;
   return requestedRegionNames(selection);
 }
 
@@ -91,8 +94,9 @@ function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptio
   return candidates;
 }
 
-function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], seed }: EvaluationOptions): Candidates {
-  const machines = listMachines(regions, rules, among, (row) => hasTags(row, tags));
+function evaluate(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
+  const { rules, among, tags = [], isLocal, seed } = options;
+  const machines = listMachines(regions, rules, among, (row) => hasTags(row, tags), isLocal);
   const shuffled = machines.map((machine) => ({
     machine,
     shuffleKey: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),

@@ -133,6 +133,10 @@ export function placementOf(
   return { app, result: regions.length > 0 ? "found" : resultIfEmpty, complete, regions, missing };
 }
 
+export function asLocalIf(isLocal: boolean, placement: Placement): Placement {
+  return isLocal ? { ...placement, local: true } : placement;
+}
+
 export function listsMachines({ source }: PlacedRegion): boolean {
   return source !== "index";
 }

@@ -12,8 +12,9 @@ export interface EncodedList {
   readonly etag: string;
 }
 
-export function encodeList({ app, result, complete, endpoints, missing }: CallerList): EncodedList {
-  const body = JSON.stringify({ app, result, complete, endpoints, missing: missing.length > 0 ? missing : undefined });
+export function encodeList({ app, result, complete, local, endpoints, missing: gaps }: CallerList): EncodedList {
+  const missing = gaps.length > 0 ? gaps : undefined;
+  const body = JSON.stringify({ app, result, complete, local, endpoints, missing });
   const withoutClosingBrace = body.slice(0, -1);
   // `join` creates a flat string, whereas a concatenation would keep its source strings in memory.
   const head = [withoutClosingBrace, ',"ageMs":'].join("");

@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { DirectAnswer } from "@patina/api";
-import { type CallerList, callerList, type TooOld, type Viewpoint } from "@patina/placement";
+import { type CallerList, callerList, regionsInScope, type TooOld, type Viewpoint } from "@patina/placement";
 import type { AppSnapshot, View } from "@patina/view";
 import { type EncodedList, encodeList, matchesEtag } from "./encoded-list.js";
 import { type AgeScope, ageScopeOf } from "./list-age.js";
@@ -38,14 +38,17 @@ const AGE_HEADER = "Patina-Age-Ms";
 
 export function prepareResponse(
   snapshot: AppSnapshot,
-  query: ListQuery,
+  asked: ListQuery,
   { view, rules, ownRegion, seed }: ListContext,
   nowMs: number,
 ): PreparedResponse {
+  const viewpoint = { rules, ownRegion, places: view.regions };
+  // Only the regions that the list may draw on count towards its age.
+  const query = { ...asked, regions: regionsInScope(snapshot, asked, viewpoint) };
   // With `?max_age=5`, the list omits the regions and workers whose data is more than five seconds old.
   const tooOld = snapshot.tooOld(nowMs, query.maxAgeMs, query.regions);
   const nearest = query.nearest === undefined ? undefined : { count: query.nearest, seed };
-  const list = callerList(snapshot, { ...query, nearest, tooOld }, { rules, ownRegion, places: view.regions });
+  const list = callerList(snapshot, { ...asked, nearest, tooOld }, viewpoint);
   const encoded = encodeList(list);
   const ageScope = ageScopeOf(list, query, tooOld);
   return { snapshot, app: list.app, result: list.result, query, tooOld, ageScope, ...encoded };

@@ -81,7 +81,8 @@ async function snapshotFor(
   const wantsOnlyOwnRegion = regions?.every((region) => region === ownRegion) === true;
   if (wantsOnlyOwnRegion) {
     const local = await snapshotWhenLoaded(view, app, "own");
-    const hasHealthyMachine = (): boolean => callerList(local, {}, { rules }).regions.some((it) => it.passing > 0);
+    const hasHealthyMachine = (): boolean =>
+      callerList(local, { regions }, { rules }).regions.some((it) => it.passing > 0);
     const isFound = local.placement.result === "found";
     // A query with tags also needs the other regions if no local machine is healthy. Say that our machine with the tag
     // `primary` is unreachable, and fra has the new primary. From local data alone, the list would fall back to the

@@ -25,6 +25,7 @@ export function addSharesRoute(
       app: name,
       result,
       complete,
+      local,
       regions,
     } = callerList(snapshot, { near, tags }, { rules, ownRegion, places: view.regions });
     // `seats` are a region's capacity slots. A region without any gets no traffic.
@@ -39,6 +40,7 @@ export function addSharesRoute(
       app: name,
       result,
       complete,
+      ...(local && { local }),
       // `passing` counts a region's healthy machines, and `counted` those that would serve if nothing had failed.
       regions: regions.map(({ region, passing, counted, seats, share, reason }) => {
         return { region, passing, counted, seats, share, why: texts[reason] };

@@ -62,9 +62,9 @@ export class AppSnapshot implements SnapshotData {
     this.madeMs = madeMs;
   }
 
-  /** Computes the endpoint list. This evaluates every machine, so it is done on demand rather than for each change. */
+  /** Lists all regions' endpoints. This evaluates every machine, so it is done on demand rather than for each change. */
   endpoints(): readonly Endpoint[] | undefined {
-    return callerList(this, {}, { rules: this.#rules }).endpoints;
+    return callerList(this, { regions: "all" }, { rules: this.#rules }).endpoints;
   }
 
   /** How far out of date the data may be. Once this snapshot has missed a change, its age keeps growing. */

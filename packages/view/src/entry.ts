@@ -114,7 +114,7 @@ export class Entry implements SnapshotOwner {
    */
   #withoutNeedlessWait(data: SnapshotData, source: ViewSource): SnapshotData {
     if (!data.isPending || !this.#wasEverReady) return data;
-    const { endpoints = [] } = callerList(data, {}, { rules: source.rules });
+    const { endpoints = [] } = callerList(data, { regions: "all" }, { rules: source.rules });
     return endpoints.length > 0 ? { ...data, isPending: false } : data;
   }
 

@@ -9,6 +9,7 @@
 import { type EndpointRules, listMachines } from "@patina/endpoints";
 import {
   asLastKnown,
+  asLocalIf,
   type KnownApp,
   listsMachines,
   nearestFirst,
@@ -52,7 +53,8 @@ interface PlacementFinderOptions {
 }
 
 /** How much of the fleet a lookup has covered. */
-type Coverage = Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "hasPartialMap" | "expectsNoOtherRegion">;
+type Coverage = Pick<Placement, "complete" | "missing" | "local"> &
+  Pick<KnownApp, "hasPartialMap" | "expectsNoOtherRegion">;
 type OutageStatus = Pick<PlacedRegion, "contact" | "minority">;
 
 export class PlacementFinder {
@@ -71,6 +73,11 @@ export class PlacementFinder {
     if (staleMs() > 0 && view.subscribeIfPossible(app, "own")?.isPending === true)
       await snapshotWhenLoaded(view, app, "own");
 
+    // A local app's endpoints depend on whether `near` is a region, and the worker learns the regions from a router.
+    const localOptions = source.isLocal(app) ? parseOptions(query) : undefined;
+    const isUnknownName = typeof localOptions?.near === "string" && !view.regions.has(localOptions.near);
+    if (isUnknownName && view.subscribeIfPossible(app)?.isPending === true) await snapshotWhenLoaded(view, app);
+
     // 1. This region alone, unless the client wants all regions, or this region is in or just after an outage.
     // Only this worker knows which peers it cannot reach, so that knowledge has to correct a router's response too.
     const mayKnowBetter = !isEverywhere || staleMs() > 0;
@@ -78,7 +85,7 @@ export class PlacementFinder {
     const localRegion = isEverywhere && here?.out?.unreached === undefined ? undefined : here;
     const ownStatus = this.#ownRegionStatus(here);
     if (!isEverywhere && localRegion !== undefined && ownStatus.contact === undefined) {
-      const local = this.#build(app, [localRegion], { complete: false, missing: [] });
+      const local = this.#build(app, [localRegion], { complete: false, missing: [] }, localOptions);
       if (await this.#isEnoughLocally(local)) return local;
     }
 
@@ -88,6 +95,8 @@ export class PlacementFinder {
     if (cached !== undefined) return cached;
 
     // 3. A router. Skip the request if the routers are known to be unresponsive, because it would only time out.
+    // The worker chooses a local app's endpoints itself, and without `near` the router is always told a region.
+    if (localOptions !== undefined) query.delete("near");
     const answer = link.isTimingOut ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
     if ("result" in answer) return this.#fromRouter(answer, options, localRegion !== undefined, ownStatus);
 
@@ -188,7 +197,8 @@ export class PlacementFinder {
     const { endpoints: routerEndpoints, ...rest } = response;
     // A router that withholds the list, although it names no missing region, cannot rule out further regions.
     const hasPartialMap = routerEndpoints === undefined && !response.complete && response.missing.length === 0;
-    return { ...rest, ...this.#build(app, regions, { ...rest, hasPartialMap }, options) };
+    const rebuilt = this.#build(app, regions, { ...rest, hasPartialMap }, options);
+    return rest.hasWaited === undefined ? rebuilt : { ...rebuilt, hasWaited: rest.hasWaited };
   }
 
   #fromLastKnown(app: string, options: ResolveOptions, reason: string): Placement {
@@ -225,11 +235,12 @@ export class PlacementFinder {
 
   /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */
   #build(app: string, foundIn: readonly PlacedRegion[], coverage: Coverage, options: ResolveOptions = {}): Placement {
-    const { region, rules, view } = this.#options;
+    const { region, rules, source, view } = this.#options;
     const { missing, hasPartialMap = false, expectsNoOtherRegion } = coverage;
     const ordered = nearestFirst(foundIn, options.near ?? region, (it) => view.regions.get(it));
     const regions = ordered.map((it) => withAtMostMachines(it, INSTANCES_MAX, rules));
-    const placement = placementOf(app, regions, missing, coverage.complete);
+    const isLocal = source.isLocal(app, coverage.local);
+    const placement = asLocalIf(isLocal, placementOf(app, regions, missing, coverage.complete));
     return withEndpoints({ placement, hasPartialMap, expectsNoOtherRegion }, options, {
       rules,
       places: view.regions,

@@ -27,6 +27,7 @@ import { systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.js";
 import type { PlacementClass } from "../machines/app-reader.js";
 import { GlobalClient } from "./global-client.js";
+import { LocalAppsCopy } from "./local-apps-copy.js";
 import { logReport, unpublishableText } from "./publisher-reports.js";
 import {
   auditRequest,
@@ -86,6 +87,7 @@ export class PublisherDriver {
       location,
       sign: signer(daemon),
       revokedHosts,
+      localApps: new LocalAppsCopy(daemon),
       onAccepted,
     });
     const summary = { ...defaultPublisherConfig.summary, holdDownMs };

@@ -38,6 +38,9 @@ patina apps resolve web --at 2h
 patina apps resolve web --watch
 patina apps explain web
 patina apps history web --since 24h
+patina apps local list
+patina apps local add db '*-cache'
+patina apps local remove db
 patina apps withdraw --region iad
 patina register --docker
 patina register --services /etc/patina/services

@@ -12,11 +12,10 @@ import type { Instance } from "./documents.js";
 import type { Query } from "./query.js";
 
 export function matchingMachines(catalog: Catalog, query: Query, apps: readonly string[]): Instance[] {
-  const healthScope = scopeForJudgingHealth(query);
   const canReplace = replacementTest(query);
   return apps.flatMap((app) =>
     catalog
-      .machines(app, healthScope, canReplace)
+      .machines(app, catalog.isLocal(app) ? query.dc : scopeForJudgingHealth(query), canReplace)
       .filter(({ region }) => selectsRegion(query, region))
       .filter(({ row }) => hasTags(row, query.tags))
       .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),

@@ -6,7 +6,7 @@
  * datacenter (`dc`) is a region. A worker's catalog has its own region, and a router's catalog has every region.
  */
 import type { Catalog } from "@patina/view";
-import type { Self } from "@patina/consul-protocol";
+import { ConsulError, type Self } from "@patina/consul-protocol";
 import type { Question } from "./answer-cache.js";
 import { assertAnswerable } from "./answerable.js";
 import type { Answers } from "./answers.js";
@@ -55,16 +55,26 @@ export function questionOf(
   // A query for the agent's own datacenter (`iad` on a worker in iad, `global` on a router) means the agent's whole
   // catalog, so the region filter is removed.
   const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
+  const namesNoRegion = query.dc === undefined && query.nodeMeta.length === 0;
   return {
     key: query.key,
     service,
     // Both callbacks receive `app`, which is `service` in the catalog's capitalisation.
-    assertAnswerable: (app) => assertAnswerable(api, query, app), // Throws if the catalog lacks necessary data.
+    assertAnswerable: (app) => {
+      assertAnswerable(api, query, app); // Throws if the catalog lacks necessary data.
+      if (namesNoRegion && app !== undefined && api.catalog.isLocal(app)) assertInRegion(api, app);
+    },
     compute: (app) => {
       const machines = selectMachines(api.catalog, query, app);
       return formatResponse(machines, query, nameInPath, selectOwnNode(api, query, nameInPath));
     },
   };
+}
+
+/** A worker's catalog has only its own region, but a router's would return every region's machines of a local app. */
+function assertInRegion({ catalog, self }: CatalogApi, app: string): void {
+  if (!catalog.regions().includes(self.datacenter) && catalog.machines(app).length > 0)
+    throw new ConsulError(500, `${app} is local, so a router needs the caller's region: add ?dc=, or ask a worker`);
 }
 
 /** Lists the machines that match the query's region and tags. An undefined `app` selects all apps. */

@@ -4,7 +4,7 @@
  * `AppResolver` reads that app's machines from the view.
  */
 import { appNameProblem } from "@patina/base";
-import { type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
+import { CALLER_UNKNOWN, type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
 import { callerList, type CallerList, type EndpointSelection } from "@patina/placement";
 import type { AppSnapshot, DetailLevel, View } from "@patina/view";
 import type { Labels, RegionTargets } from "./protocol.js";
@@ -29,8 +29,8 @@ type AppMeaning =
   /** `places` lists the machines by region. If it is empty, the name exists but has no records. */
   | { readonly kind: "exists"; readonly places: readonly RegionPlace[] }
   | { readonly kind: "absent" }
-  /** A region that might have the app is unreachable. */
-  | { readonly kind: "unknown" }
+  /** A region that might have the app is unreachable, unless `reason` names another cause. */
+  | { readonly kind: "unknown"; readonly reason?: string }
   /** The app's data has not arrived yet. Resolve the name again once the view has the data that `need` names. */
   | { readonly kind: "pending"; readonly app: string; readonly need: DetailLevel };
 
@@ -215,7 +215,10 @@ class AppResolver {
     const endpointList = this.#listEndpoints(snapshot, scope, tags);
     const places = machinesByRegion(endpointList, scope);
     // The app is identified, but other regions' machines may still be on their way.
-    if (snapshot.isPending && !this.#canAnswerLocally(places, scope, tags)) return { kind: "pending", app, need };
+    // A local app's tag cannot move to another region.
+    const movableTags = endpointList.local === true ? [] : tags;
+    if (snapshot.isPending && !this.#canAnswerLocally(places, scope, movableTags))
+      return { kind: "pending", app, need };
     return places.length > 0 ? { kind: "exists", places } : explainEmptyList(endpointList, lowerCaseSnapshot);
   }
 
@@ -254,15 +257,17 @@ function mayCaseMatter(lowerCaseSnapshot: AppSnapshot, appHasCapitals: boolean):
 
 /** Returns the result for a name for which no machines were found. */
 function explainEmptyList(endpointList: CallerList, snapshot: AppSnapshot): AppMeaning | ParentName {
+  if (endpointList.missing.includes(CALLER_UNKNOWN)) return { kind: "unknown", reason: CALLER_UNKNOWN.reason };
   if (!endpointList.isTold) return { kind: "unknown" }; // DNS cannot mark a response as incomplete.
   if (endpointList.regions.length > 0) return { kind: "exists", places: [] };
   const isParentOfAnotherApp = snapshot.names?.isAbove === true;
   return isParentOfAnotherApp ? { kind: "parent" } : { kind: "absent" };
 }
 
-/** Undefined selects all regions. */
+/** Undefined selects all regions, or the caller's region for a local app. */
 function regionFilter(scope: Scope): EndpointSelection["regions"] {
   if (typeof scope === "object") return [scope.region];
+  if (scope === "everywhere") return "all";
   return scope === "nearest" ? "first" : undefined;
 }
 

@@ -66,7 +66,7 @@ export type Places = readonly RegionTargets[];
  */
 export type SentMeaning =
   | { readonly kind: "exists"; readonly app: string; readonly places: Places; readonly isConsulName: boolean }
-  | { readonly kind: "absent" | "unknown" | "unsupported" };
+  | { readonly kind: "absent" | "unknown" | "unsupported"; readonly reason?: string };
 
 export interface NameState {
   /** A `SentMeaning` as JSON. It is left out if it has not changed. */

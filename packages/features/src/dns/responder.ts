@@ -138,11 +138,10 @@ export class Responder {
       this.names.askMainThread({ name: query.name, lowerName: query.lowerName, labels: name.labels }, retry);
   }
 
-  #answerNotFound(query: Query, { transport, self }: Arrival, { kind }: NotFound): Reply {
+  #answerNotFound(query: Query, { transport, self }: Arrival, { kind, reason }: NotFound): Reply {
     const name = this.#zones.classify(query, transport, self);
     if (name.kind === "answered") return name.reply;
-    // A region that might have the app is unreachable.
-    if (kind === "unknown") return { code: CODE.SERVFAIL };
+    if (kind === "unknown") return { code: CODE.SERVFAIL, reason };
     // SERVFAIL makes the resolver try its next server, which may be Consul.
     if (kind === "unsupported" && this.#options.config.defersToConsul === true) return { code: CODE.SERVFAIL };
     return name.zone.negativeReply(query, CODE.NXDOMAIN);

@@ -198,6 +198,8 @@ export interface Reply {
   readonly isTruncated?: boolean;
   /** Set if the name is outside the server's domain, so that the reply is not marked as authoritative. */
   readonly isForeign?: boolean;
+  /** A short ASCII text that clients with EDNS get as an Extended DNS Error (RFC 8914). */
+  readonly reason?: string | undefined;
 }
 
 /** The largest message over plain UDP, over UDP with EDNS, and over TCP. */
@@ -211,6 +213,8 @@ const AUTHORITATIVE = 0x400;
 const TRUNCATED = 0x200;
 const RECURSION_DESIRED = 0x100;
 const CODE_MASK = 0xf;
+/** The EDNS option for an Extended DNS Error, and the error code that leaves the explanation to its text. */
+const [EXTENDED_ERROR_OPTION, OTHER_ERROR] = [15, 0];
 const NONE: readonly Bytes[] = [];
 /** The EDNS record for every code but BADVERS, which alone does not fit into the header's four bits. */
 const USUAL_OPT = optRecord(CODE.NOERROR);
@@ -239,13 +243,13 @@ export function prefixThatFits<T>(items: readonly T[], room: number, bytesOf: (i
 }
 
 export function encodeReply(query: Query, reply: Reply): Buffer {
-  const { code, answers = NONE, authority, additionals = NONE } = reply;
+  const { code, answers = NONE, authority, additionals = NONE, reason } = reply;
   const hasOpt = query.edns !== undefined;
   let body = query.name + u16(query.type) + u16(query.class);
   for (const answer of answers) body += answer;
   body += authority ?? "";
   for (const additional of additionals) body += additional;
-  if (hasOpt) body += code === CODE.BADVERS ? optRecord(code) : USUAL_OPT;
+  if (hasOpt) body += code === CODE.BADVERS || reason !== undefined ? optRecord(code, reason) : USUAL_OPT;
   const flags =
     (reply.isForeign === true ? 0 : AUTHORITATIVE) |
     (reply.isTruncated === true ? TRUNCATED : 0) |
@@ -272,10 +276,11 @@ export function encodeHeaderOnlyReply(request: Buffer, code: Code): Buffer {
 }
 
 /** Builds the OPT record that a query with EDNS must get back (RFC 6891, 6.1.1). It carries the code's upper bits. */
-function optRecord(code: Code): Bytes {
+function optRecord(code: Code, reason?: string): Bytes {
   const rootName = "\0";
   const upperCodeBits = code >> 4;
   const codeVersionAndFlags = u32(upperCodeBits << 24); // The code fills the first byte, and the rest is 0.
-  const optionsLength = u16(0);
-  return [rootName, u16(TYPE.OPT), u16(EDNS_BYTES_MAX), codeVersionAndFlags, optionsLength].join("");
+  const error = u16(OTHER_ERROR) + (reason ?? "");
+  const options = reason === undefined ? "" : u16(EXTENDED_ERROR_OPTION) + u16(error.length) + error;
+  return [rootName, u16(TYPE.OPT), u16(EDNS_BYTES_MAX), codeVersionAndFlags, u16(options.length), options].join("");
 }

@@ -9,8 +9,9 @@
  *
  * If the endpoints are unknown or the update fails, clients keep the previous list.
  */
-import { type AppError, asAppError } from "@patina/base";
+import { AppError, asAppError } from "@patina/base";
 import type { ConsulName, EndpointRules } from "@patina/endpoints";
+import { regionsInScope } from "@patina/placement";
 import type { AppSnapshot, Cancel, Clock, View } from "@patina/view";
 import type { HostNames } from "../host-names.js";
 import { HostNameWait } from "./host-name-wait.js";
@@ -63,6 +64,9 @@ export class Assignment {
   /** The snapshot from which the list was built. The view returns the same object until relevant data changes. */
   #builtFrom: AppSnapshot | undefined;
   readonly #hostNameWait: HostNameWait;
+  #isLocal = false;
+  /** Whether the clients get no list because the app is local, and their region is unknown. */
+  #isRefused = false;
   #hasWarmUpElapsed = false;
   /** Whether this list may replace the list that a client connected with (see `WARMING_MS`). It is never reset. */
   #mayReplaceEarlierList = false;
@@ -118,13 +122,22 @@ export class Assignment {
     const { reading, snapshot } = resolveName(view, readings);
     const { placement, isPending } = snapshot;
     if (isPending || snapshot === this.#builtFrom) return;
+    // A list from before the app became local must not reach new clients, even if no other list can be built.
+    if (placement.local === true && !this.#isLocal) this.#encoded = undefined;
+    this.#isLocal = placement.local === true;
+    const viewpoint = { rules, ownRegion, places: view.regions };
+    // The protocol cannot tell a client why it gets no list, so the agent logs the reason.
+    const lacksRegion = regionsInScope(snapshot, { near: clientRegion }, viewpoint)?.length === 0;
+    const isRefused = lacksRegion && typeof reading.scope === "string" && placement.result !== "absent";
+    if (isRefused && !this.#isRefused) this.#context.onFault(name, callerUnknownError(placement.app));
+    this.#isRefused = isRefused;
 
     const hostNames = new Set<string>();
     const addressesOf = (host: string): readonly string[] => {
       hostNames.add(host);
       return this.#resolver.addressesOf(host, name);
     };
-    const client = { near: clientRegion, ownRegion, places: view.regions, rules, addressesOf };
+    const client = { ...viewpoint, near: clientRegion, addressesOf };
     const localities = localitiesOf(snapshot, client, reading);
     this.hostNames = hostNames;
     // Wait for new host names, because a list without their machines could move a region's traffic elsewhere.
@@ -140,6 +153,12 @@ export class Assignment {
     this.#builtFrom = snapshot;
     for (const listener of this.listeners) listener();
   }
+}
+
+function callerUnknownError(app: string): AppError {
+  return new AppError("bad-request", `${app} is local, and the client's locality names no region of this fleet`, {
+    hint: "Set the client's node.locality.region, or connect it to a worker.",
+  });
 }
 
 /** Watches every app that a name may mean. If one watch throws, the other watches are cancelled. */

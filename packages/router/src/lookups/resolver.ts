@@ -110,8 +110,10 @@ export class Resolver {
       }
       if (lookup.isPending) return;
       releaseSlot?.();
-      const placement = placementResponse(lookup.plan, lookup.finish(), earlier?.placement);
-      done({ placement, ...(isPlanValid && this.#waysToReuse(lookup, { reports, isPlanValid })) });
+      const caller = { near: options.near, places: view.regions };
+      const placement = placementResponse(lookup.plan, lookup.finish(), earlier?.placement, caller);
+      const isReusable = isPlanValid !== undefined && placement.result === "found";
+      done({ placement, ...(isReusable && this.#waysToReuse(lookup, { reports, isPlanValid })) });
     };
     advance();
   }

@@ -101,6 +101,7 @@ export class RouterFeed implements FeedSource {
     const optionalFields = {
       ...(hasPartialMap ? { blind: true as const } : {}),
       ...(names === undefined ? {} : { names }),
+      ...(placement.local && { local: placement.local }),
     };
     return { app, part: { regions, missing: placement.missing.filter(isOtherRegion), ...optionalFields } };
   }

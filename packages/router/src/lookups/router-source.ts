@@ -151,6 +151,10 @@ export class RouterSource implements ViewSource {
     this.#invalidate([app, ...relatedNames(app)]);
   }
 
+  onLocalAppsChanged(): void {
+    this.#invalidate([...this.#subscriptions.apps()]);
+  }
+
   /**
    * Subscribes to the app in one region, even if the index does not list that region for the app. This serves a worker
    * that reads its own region through this router, because its replica is stale.

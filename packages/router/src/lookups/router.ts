@@ -10,7 +10,7 @@ import { Resolver, type ResolverOptions } from "./resolver.js";
 import { RouterFeed } from "./router-feed.js";
 import { RouterSource } from "./router-source.js";
 
-export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions, "onAsked"> {
+export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions, "onAsked" | "isLocal"> {
   readonly viewConfig: ViewConfig;
   /** Called when the global index lists an app for a region that does not have it. */
   readonly onCorrection: (correction: Correction) => void;

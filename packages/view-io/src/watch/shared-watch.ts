@@ -5,7 +5,7 @@
  *
  * The watch also knows the _age_ of its endpoint list, which is the most by which the list can be out of date.
  */
-import type { Viewpoint } from "@patina/placement";
+import { regionsInScope, type Viewpoint } from "@patina/placement";
 import { withAddedAge, type AppSnapshot, AppWatch, defaultWatchConfig } from "@patina/view";
 import type { WatchQuestion } from "../list-question.js";
 import type { OpenWatcher } from "./watcher.js";
@@ -13,8 +13,9 @@ import type { OpenWatcher } from "./watcher.js";
 export class SharedWatch {
   readonly history: AppWatch;
   readonly watchers = new Set<OpenWatcher>();
+  readonly #question: WatchQuestion;
   /** The regions that count towards the list's age, or undefined for all. */
-  readonly #regions: readonly string[] | undefined;
+  #regions: readonly string[] | undefined;
   /** The snapshot from which the latest update was built. */
   #snapshot: AppSnapshot | undefined;
   /** Set while a change of the app waits for its update: the time up to which the history has every change. */
@@ -22,8 +23,7 @@ export class SharedWatch {
 
   constructor(app: string, historyId: string, question: WatchQuestion) {
     this.history = new AppWatch(app, historyId, defaultWatchConfig, question);
-    // `first` asks for whichever region would get the traffic. That can be any region, so all of them count.
-    this.#regions = question.regions === "first" ? undefined : question.regions;
+    this.#question = question;
   }
 
   /** From the first call until the next `update`, the list's age grows with the clock. */
@@ -46,6 +46,7 @@ export class SharedWatch {
     const { hasPartialMap, expectsNoOtherRegion } = snapshot;
     this.history.update({ placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion }, viewpoint);
     this.#snapshot = snapshot;
+    this.#regions = regionsInScope(snapshot, this.#question, viewpoint);
     this.#completeUntilMs = undefined;
   }
 

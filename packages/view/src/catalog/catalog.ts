@@ -28,6 +28,8 @@ export interface CatalogOptions {
   /** How long an unreachable region's machines stay listed. */
   readonly keepMs: number;
   readonly machinesMax: number;
+  /** Whether the cluster's record declares the app local. Call `onLocalAppsChanged` when the record changes. */
+  readonly isLocal?: (app: string) => boolean;
 }
 
 const CHECK_EVERY_MS = 500;
@@ -91,6 +93,14 @@ export class Catalog {
 
   apps(): string[] {
     return this.#apps.sortedNames();
+  }
+
+  isLocal(app: string): boolean {
+    return this.#options.isLocal?.(app) === true;
+  }
+
+  onLocalAppsChanged(): void {
+    for (const app of this.apps()) this.#apps.publishChange(app, "present");
   }
 
   /** Resolves an app's name case-insensitively. */

@@ -21,6 +21,7 @@ type CallerFilter = (row: MachineRow) => boolean;
 
 interface ListOptions {
   readonly rules: EndpointRules;
+  readonly isLocal?: (app: string) => boolean;
 }
 
 export class MachineLists {
@@ -38,16 +39,16 @@ export class MachineLists {
     const entry = this.#apps.get(app);
     if (entry === undefined) return [];
     // The list for a single region is never cached.
-    if (onlyRegion !== undefined) return this.#build(this.#readRegions(app), filter, onlyRegion);
+    if (onlyRegion !== undefined) return this.#build(app, this.#readRegions(app), filter, onlyRegion);
     if (filter === undefined && entry.cachedList !== undefined) return entry.cachedList;
 
     // A machine is "unconfirmed" if its row may be outdated. Such a machine gets traffic only if no other machine can
     // replace it. Say that the only machine tagged `primary` is unconfirmed. A caller without a filter should use the
     // other machines, but a caller that filters by `primary` has no others. The two callers need different lists.
     const byRegion = this.#readRegions(app);
-    if (filter !== undefined && hasUnconfirmed(byRegion)) return this.#build(byRegion, filter);
+    if (filter !== undefined && hasUnconfirmed(byRegion)) return this.#build(app, byRegion, filter);
     // Either there is no filter, or no machine is unconfirmed and the filter has no effect. The list can be shared.
-    entry.cachedList ??= this.#build(byRegion, filter);
+    entry.cachedList ??= this.#build(app, byRegion, filter);
     return entry.cachedList;
   }
 
@@ -58,8 +59,9 @@ export class MachineLists {
   }
 
   /** Builds the list, sorted by region and id, because Traefik matches the entries of two responses by position. */
-  #build(byRegion: readonly AppInRegion[], filter?: CallerFilter, onlyRegion?: string): ListedMachine[] {
-    return listMachines(byRegion, this.#options.rules, onlyRegion, filter ?? "own-tags")
+  #build(app: string, byRegion: readonly AppInRegion[], filter?: CallerFilter, onlyRegion?: string): ListedMachine[] {
+    const { rules, isLocal } = this.#options;
+    return listMachines(byRegion, rules, onlyRegion, filter ?? "own-tags", isLocal?.(app))
       .filter((it) => this.#regions.has(it.region)) // A machine may have moved to a region outside the catalog.
       .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
   }

@@ -6,6 +6,7 @@
  * lacks the machine between iad's event and fra's event.
  */
 import { assert } from "@patina/base";
+import { CALLER_UNKNOWN } from "@patina/endpoints";
 import {
   callerList,
   type CallerList,
@@ -62,8 +63,9 @@ export class AppWatch {
   readonly #endpointQuery: EndpointSelection;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
-  /** Set only while it is unknown whether the app exists. Lists the regions whose data is missing. */
+  /** Set only while it is unknown whether the app exists, or which region a local app's watchers are in. */
   #missingWhileUnknown: readonly Missing[] | undefined;
+  #isCallerUnknown = false;
   /** The last result of `listInputsOf`, which `update` uses to detect a change. */
   #listInputs: unknown;
   /** Whether the endpoint list lacks nothing. Undefined before the first update. */
@@ -102,6 +104,7 @@ export class AppWatch {
 
     // 2. Build the watchers' new endpoint list, and store the new state.
     const list = callerList(state, this.#endpointQuery, at);
+    this.#isCallerUnknown = list.missing.includes(CALLER_UNKNOWN);
     this.#storeRegions(state, namesOf(list.regions));
     this.#listInputs = listInputs;
     this.#isComplete = list.complete;
@@ -127,7 +130,8 @@ export class AppWatch {
 
   #storeRegions({ placement }: KnownApp, order: readonly string[]): void {
     this.#regions = inOrder(placement.regions, order);
-    this.#missingWhileUnknown = placement.result === "unknown" ? placement.missing : undefined;
+    const missing = placement.result === "unknown" ? placement.missing : undefined;
+    this.#missingWhileUnknown = this.#isCallerUnknown ? [CALLER_UNKNOWN] : missing;
     this.#cachedSnapshot = undefined;
   }
 
@@ -171,12 +175,12 @@ function isSameRegion(a: PlacedRegion | undefined, b: PlacedRegion): boolean {
 
 /**
  * Collects what can change the endpoint list even if each region's state stays the same: which regions there are,
- * whether the lookup may have missed any, and where they are located.
+ * whether the lookup may have missed any, where they are located, and whether the app is local.
  */
 function listInputsOf({ placement, hasPartialMap, expectsNoOtherRegion }: KnownApp, at: Viewpoint): unknown {
-  const { regions, missing, result, complete } = placement;
+  const { regions, missing, result, complete, local } = placement;
   const locations = at.places && [...at.places];
-  return [namesOf(regions), namesOf(missing), result, complete, hasPartialMap, expectsNoOtherRegion, locations];
+  return [namesOf(regions), namesOf(missing), result, complete, local, hasPartialMap, expectsNoOtherRegion, locations];
 }
 
 /** Sorts the regions by `order`, which names those that the watchers have selected. The other regions come last. */

@@ -197,6 +197,8 @@ export interface FleetPart {
   readonly blind?: true;
   /** Other spellings of the app's name, for case-insensitive lookups. */
   readonly names?: Spellings;
+  /** The routers' record declares the app local. */
+  readonly local?: true;
   /** The rows are short records. */
   readonly short?: true;
 }

@@ -3,6 +3,7 @@
  * implements it on top of its replica. Besides each app's state, it reports whether the replica is stale or the worker
  * is isolated, so that the view can read the region through a router instead.
  */
+import type { LocalApps } from "@patina/endpoints";
 import type { Spellings } from "@patina/placement";
 import type { AppChangeKind } from "../app-snapshot.js";
 import type { AppReply, RegionPart } from "../wire/messages.js";
@@ -19,6 +20,10 @@ export interface OwnRegion {
   replyOf(app: string): AppReply<RegionPart>;
   /** The other apps that a case-insensitive lookup of this lower-case name could mean. */
   spellingsOf(lower: string): Spellings | undefined;
+  /** The region's record of local apps. Undefined while the replica has none. */
+  localApps?(): LocalApps | undefined;
+  /** False while the replica is stale, or is catching up after a start. */
+  isCurrent?(): boolean;
   /** 0 while the replica is current. 5000 means that it may lack the changes of the last five seconds. */
   staleMs?(): number;
   /** Whether this agent wrote the machine while its replica was stale, so that the other agents may lack the write. */

@@ -4,6 +4,7 @@
  */
 import { withTrustedCopies } from "@patina/endpoints";
 import {
+  asLocalIf,
   joinSpellings,
   type Location,
   nearestFirst,
@@ -27,6 +28,8 @@ interface FoundApp {
   readonly others: OtherRegions;
   /** How other regions spell the app's name. DNS needs this to find `Shop` under `shop`. */
   readonly remoteSpellings: Spellings | undefined;
+  /** Whether the app's lookups stay in the caller's region. */
+  readonly isLocal: boolean;
 }
 
 interface ThisWorker {
@@ -46,8 +49,9 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
   const lostAtMs = isRouterConnected ? outage.lostAtMs : Infinity;
   const regions = listRegions(found, worker, isRouterConnected);
   const ownMissing = local.failure === undefined ? [] : [{ region: replica.name, reason: local.failure }];
+  const placement = placementOf(app, regions, [...ownMissing, ...others.missing], others.isWhole === true);
   return {
-    placement: placementOf(app, regions, [...ownMissing, ...others.missing], others.isWhole === true),
+    placement: asLocalIf(found.isLocal, placement),
     isPending: local.isPending === true || others.isPending === true, // A router's response is still on its way.
     // True if the app may run in further regions. Only a connected router can rule that out (`isWhole`).
     hasPartialMap: others.isWhole !== true,

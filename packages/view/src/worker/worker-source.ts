@@ -94,7 +94,7 @@ export class WorkerSource implements ViewSource {
     const others = needsOtherRegions ? this.#otherRegions(fromRouter, need, nowMs) : NO_OTHER_REGIONS;
     const local = this.ownRegionState(app, need);
     // `names` lists apps whose names differ only in case, for lookups that ignore it.
-    const found = { app, local, others, remoteSpellings: fromRouter?.part?.names };
+    const found = { app, local, others, remoteSpellings: fromRouter?.part?.names, isLocal: this.isLocal(app) };
     return workerSnapshot(found, { replica, outage: this.#outage, locations: this.regions }, nowMs);
   }
 
@@ -119,6 +119,17 @@ export class WorkerSource implements ViewSource {
     return this.#options.own.isStandalone?.() === true
       ? "this worker is not in step with its peers, so it cannot answer for the whole fleet"
       : "no global agent is configured";
+  }
+
+  /**
+   * The region's record decides whether an app is local. The routers' word counts too while the replica has no record,
+   * or may lack a change to it, so that a new host or region never sends its first clients to another region's database.
+   */
+  isLocal(app: string, isLocalAtRouters = this.link.mirror.get(app)?.part?.local === true): boolean {
+    const { own: replica } = this.#options;
+    const record = replica.localApps?.();
+    if (record?.has(app) === true) return true;
+    return isLocalAtRouters && (record === undefined || replica.isCurrent?.() === false);
   }
 
   /** Returns the app's state in the local region, from the replica or from `borrowed`. */

@@ -12,6 +12,7 @@ import { TIME_HELP } from "../../options/typed-times.js";
 import { counted, note, print, renderTable } from "../../output.js";
 import { addExplain } from "./explain.js";
 import { addHistory } from "./history.js";
+import { addLocal } from "./local.js";
 import { resolveApp, watchApp } from "./resolve.js";
 
 export function addApps(program: Command): void {
@@ -55,6 +56,7 @@ export function addApps(program: Command): void {
     add(apps);
     add(program, { hidden: true });
   }
+  addLocal(apps);
   withDestructiveOptions(withCommon(apps.command("withdraw")))
     .description("confirm that a region lost many apps at once, and remove them from the index")
     .requiredOption("--region <region>", "the region whose apps are really gone")

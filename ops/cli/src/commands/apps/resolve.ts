@@ -9,6 +9,7 @@ import { AppError, type ErrorCode, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
 import { type Answer, API, urlOf } from "@patina/contract";
 import {
+  CALLER_UNKNOWN,
   countByHealth,
   defaultEndpointRules,
   demotedRows,
@@ -47,7 +48,9 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
 
   warnOfFailingRegions(placement);
   const hasEndpoints = (placement.endpoints ?? []).length > 0;
-  if (options.output === "table" && !hasEndpoints)
+  const lacksRegion = placement.missing.some(({ region }) => region === CALLER_UNKNOWN.region);
+  if (lacksRegion) note(`${printable(app)} is local, so each region has its own endpoints. Add --near REGION.`);
+  else if (options.output === "table" && !hasEndpoints)
     note(`No endpoints were found. To see why, run \`${addFleetFlag(explainCommand(app), options)}\`.`);
   // If a worker stands in for the routers, some regions may be unknown here, so a valid `--near` could look wrong.
   if (options.near !== undefined && kind !== "workers") noteUnknownRegion(fleet, options.near);
@@ -89,7 +92,13 @@ export async function watchApp(app: string, { near, regions, ...options }: Resol
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await loadFleetForReading(options);
   const entryAgent = entryAgentOf(fleet);
-  const { agents } = await resolvingAgent(fleet, app, near);
+  const { agent, agents } = await resolvingAgent(fleet, app, near);
+  // A watch would wait for a list in silence.
+  const { missing = [] } = await agent.call(API.getEndpoints, { path: { app }, query: { near, regions } });
+  if (missing.some(({ region }) => region === CALLER_UNKNOWN.region))
+    throw new AppError("bad-request", `${app} is local, so each region has its own endpoints`, {
+      hint: "Add --near REGION or --regions LIST.",
+    });
   const client = connect(
     (entryAgent === undefined ? agents : [entryAgent]).map(({ api }) => api),
     { fetch: authorizedFetch },
@@ -114,8 +123,9 @@ type PlacedRegion = PlacementDocument["regions"][number];
 
 const INSTANCES_SHOWN = 8;
 
-function placementText(app: string, { result, complete, regions, missing }: PlacementDocument): string {
-  let text = `${printable(app)}: ${colouredResult(result)}${complete ? "" : pc.dim(" (incomplete)")}\n`;
+function placementText(app: string, { result, complete, local, regions, missing }: PlacementDocument): string {
+  const name = `${printable(app)}${local ? " (local)" : ""}`;
+  let text = `${name}: ${colouredResult(result)}${complete ? "" : pc.dim(" (incomplete)")}\n`;
   if (regions.length > 0)
     text += renderTable(["region", "class", "grade", "age", "source", "machines", "note"], regions.map(regionRow));
   const machines = regions.flatMap(machineRows);

@@ -49,7 +49,7 @@ export function addPlacementRoute(
     staleMs: () => staleMsOf(daemon),
     view,
     source,
-    isWholeFleet: () => routers.isWholeFleet, // True in a fleet that has only this region, and no routers.
+    isWholeFleet: () => source.isWholeFleet, // True in a fleet that has only this region, and no routers.
     rules: endpointRules,
     onFailure,
   });

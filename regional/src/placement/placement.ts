@@ -67,11 +67,10 @@ export class PlacementFinder {
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
     const { source, staleMs, view } = this.#options;
     const { link } = source;
-    if (this.#options.isWholeFleet()) return this.#fromOnlyRegion(app, parseOptions(query));
-
-    // While this worker's replica is stale, even its own region's machines come through a router. Wait for them.
+    // While this worker's replica is stale, even its own region's machines come from a lender. Wait for them.
     if (staleMs() > 0 && view.subscribeIfPossible(app, "own")?.isPending === true)
       await snapshotWhenLoaded(view, app, "own");
+    if (this.#options.isWholeFleet()) return this.#fromOnlyRegion(app, parseOptions(query));
 
     // A local app's endpoints depend on whether `near` is a region, and the worker learns the regions from a router.
     const localOptions = source.isLocal(app) ? parseOptions(query) : undefined;
@@ -126,8 +125,7 @@ export class PlacementFinder {
   }
 
   #fromOnlyRegion(app: string, options: ResolveOptions): Placement {
-    const { region, source } = this.#options;
-    const { regions, missing } = selectOnlyRegion(region, source.ownRegionState(app, "rows"), options);
+    const { regions, missing } = selectOnlyRegion(this.#options.region, this.#ownRegionState(app), options);
     // The HTTP route removes `wait` from the query once the write has arrived.
     const lacksWrite = options.wait !== undefined;
     const placement = this.#build(app, regions, { complete: !lacksWrite, missing }, options);
@@ -139,7 +137,7 @@ export class PlacementFinder {
    * agent of the region.
    */
   #usableOwnRegion(app: string, query: URLSearchParams): PlacedRegion | undefined {
-    const here = this.#ownRegion(app);
+    const { here } = this.#ownRegionState(app);
     const isTooOld = here !== undefined && here.ageMs > 0 && !isRecentEnough(here, parseOptions(query));
     return isTooOld ? undefined : here;
   }
@@ -215,17 +213,18 @@ export class PlacementFinder {
     const { region } = this.#options;
     const snapshot = this.#options.view.subscribeIfPossible(app);
     const cached = snapshot === undefined || options.requireLive === true ? [] : lastKnownIn(snapshot, reason);
-    return [this.#ownRegion(app), ...cached.filter((it) => it.region !== region)]
+    return [this.#ownRegionState(app).here, ...cached.filter((it) => it.region !== region)]
       .filter((it) => it !== undefined)
       .filter((it) => (options.regions?.includes(it.region) ?? true) && isRecentEnough(it, options));
   }
 
-  #ownRegion(app: string): PlacedRegion | undefined {
-    const { here, liveAge } = this.#options.source.ownRegionState(app, "rows");
-    if (here === undefined || liveAge === undefined) return here;
+  #ownRegionState(app: string): ReturnType<WorkerSource["ownRegionState"]> {
+    const state = this.#options.source.ownRegionState(app, "rows");
+    const { here, liveAge } = state;
+    if (here === undefined || liveAge === undefined) return state;
     // Borrowed data is `fresh` at best.
     const grade = here.grade === "live" ? "fresh" : here.grade;
-    return { ...here, ageMs: Math.max(here.ageMs, liveAge(monotonicMs())), source: "kept", grade };
+    return { ...state, here: { ...here, ageMs: Math.max(here.ageMs, liveAge(monotonicMs())), source: "kept", grade } };
   }
 
   #ownRegionStatus(here?: PlacedRegion): OutageStatus {

@@ -14,6 +14,7 @@ import type { AppReader } from "../machines/app-reader.js";
 import type { RegionAppStates } from "../machines/region-app-states.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { WorkerLiveness } from "../machines/worker-liveness.js";
+import type { Routers } from "../routers/routers.js";
 import { parseToken, type WriteWaiter } from "./read-your-writes.js";
 
 interface RouterFeedInputs {
@@ -21,13 +22,14 @@ interface RouterFeedInputs {
   readonly appReader: AppReader;
   readonly liveness: WorkerLiveness;
   readonly availability: MachineAvailability;
+  readonly routers: Pick<Routers, "isWholeFleet">;
 }
 
 /**
  * Opens the feed for routers. This feed always serves the replica, with a status that says how reliable the data is.
  */
 export function openRouterFeed(
-  { daemon, appReader, liveness, availability }: RouterFeedInputs,
+  { daemon, appReader, liveness, availability, routers }: RouterFeedInputs,
   appStates: RegionAppStates,
   writeWaiter: WriteWaiter,
 ): Feed {
@@ -43,6 +45,7 @@ export function openRouterFeed(
         excluded: availability.excluded,
         ...replicaStatus(daemon.replica, clock.monotonicMs()),
         ...(liveness.hasRollCall && { witnessed: true }),
+        ...(routers.isWholeFleet && { whole_fleet: true }),
       }),
       apps: () => (appStates.trackReplica().may("list-apps") ? appNames(daemon, appReader) : undefined),
       wait: async (token, withinMs) => writeWaiter.waitForWrite(parseToken(token), withinMs),

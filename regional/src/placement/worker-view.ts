@@ -176,8 +176,7 @@ function watchIsolation(daemon: Daemon, source: WorkerSource, liveness: WorkerLi
   const isIsolated = (): boolean => daemon.replica.is("minority") && source.borrowed.canBorrow;
   daemon.watchFinding("isolated-worker", () => {
     if (!isIsolated()) return undefined;
-    const hasRouters = source.link.agents().length > 0;
-    if (!hasRouters)
+    if (source.borrowed.isLenderPeer)
       return `this worker gets no gossip from ${name}, so it takes its endpoint lists from a peer's HTTP port`;
     return liveness.reachesNoPeer
       ? `this worker reaches a router but no other host of ${name}, so it sends its clients to its own machines, or else to other regions`
@@ -185,7 +184,7 @@ function watchIsolation(daemon: Daemon, source: WorkerSource, liveness: WorkerLi
   });
 }
 
-/** Tells a stale worker without routers where it can borrow its region's apps. */
+/** Tells a stale worker where it can borrow its region's apps if no router relays them. */
 function regionPeers(daemon: Daemon): RegionPeers {
   const { name, generation } = daemon.database.cluster;
   // Behind a closed gossip port, all peers seem dead. They are forgotten in time, and unknown after a restart.

@@ -49,6 +49,7 @@ export interface RegionAgent extends Served {
   isWitnessed?: boolean;
   staleSinceMs?: number | undefined;
   isUneven?: boolean;
+  isWholeFleet?: boolean;
   excluded?: readonly string[];
 }
 
@@ -94,6 +95,7 @@ export class SmallFleet {
           ...(agent.isWitnessed === true ? { witnessed: true as const } : {}),
           ...(agent.staleSinceMs === undefined ? {} : { stale_ms: clock.monotonicMs() - agent.staleSinceMs }),
           ...(agent.isUneven === true ? { uneven: true as const } : {}),
+          ...(agent.isWholeFleet === true ? { whole_fleet: true as const } : {}),
         }),
         apps: async () =>
           [...this.#machines.keys()].flatMap((key) =>

@@ -47,6 +47,24 @@ test("the first lookup finds an app that its replica has never had, and denies n
   expect((await fleet.seen(worker, "typo", "endpoints")).placement.result).toBe("unknown");
 });
 
+test("it calls an app absent only while its lender confirms that the fleet has no other region", async () => {
+  const resultAfter = async (ms: number): Promise<string> => {
+    await fleet.clock.run(ms);
+    return worker.subscribeAndRead("web", "endpoints").placement.result;
+  };
+  fleet.place("iad", "web");
+  // The lender runs 0.6.0, or has learned of routers that this worker has missed.
+  expect(await resultAfter(BORROWED_MS)).toBe("unknown");
+  first.isWholeFleet = true;
+  expect(await resultAfter(1500)).toBe("absent");
+  first.isWholeFleet = false;
+  expect(await resultAfter(1500)).toBe("unknown");
+  first.isWholeFleet = true;
+  expect(await resultAfter(1500)).toBe("absent");
+  fleet.set("down", "iad-1", "iad-2");
+  expect(await resultAfter(3000)).toBe("unknown");
+});
+
 test("it connects sparingly while 40 peers are stale too, and still finds them once they recover", async () => {
   const peers = fleet.addRegion("fra", 40);
   fleet.place("fra", "web", "new");

@@ -1,4 +1,4 @@
-/** A worker whose copy is stale takes its region from a router that has a current one. */
+/** A worker whose copy is stale takes its region from a router that has a current one, or else from a peer. */
 import { must } from "@patina/base";
 import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import type { InstanceRow } from "@patina/placement";
@@ -27,6 +27,9 @@ const listed = (app = "web"): string | undefined => idsOf(worker.subscribeAndRea
 const ageMs = (): number => worker.subscribeAndRead("web", "own").ageMs(fleet.clock.monotonicMs());
 const relayed = (): string[] =>
   must(fleet.served.get("router-1"), "a router").sent.filter((it) => it.includes('"app"'));
+
+const refusePeers = (): void => ["iad-1", "iad-2"].forEach((api) => fleet.refused.add(`worker>${api}`));
+const isLenderPeer = (): boolean | undefined => fleet.workerSources[0]?.borrowed.isLenderPeer;
 
 let isFrozen = false;
 
@@ -97,8 +100,9 @@ test("a half of a region stays with its own copy, and costs the router no app", 
 });
 
 test.each(["down", "frozen", "stale"] as const)(
-  "it bridges a router that is %s with a true age, and then gives up",
+  "without peers, it bridges a router that is %s with a true age, and then gives up",
   async (how) => {
+    refusePeers();
     setStale(true);
     await fleet.clock.run(60_000);
     if (how === "stale") for (const agent of iad) agent.staleSinceMs = fleet.clock.monotonicMs();
@@ -112,7 +116,8 @@ test.each(["down", "frozen", "stale"] as const)(
   },
 );
 
-test("a worker on a full disk keeps the borrowed list for as long as no router answers", async () => {
+test("a worker on a full disk keeps the borrowed list for as long as no lender answers", async () => {
+  refusePeers();
   isFrozen = true;
   setStale(true);
   await fleet.clock.run(60_000);
@@ -122,7 +127,50 @@ test("a worker on a full disk keeps the borrowed list for as long as no router a
   expect(ageMs()).toBeGreaterThanOrEqual(10 * borrowedKeepMs);
 });
 
+test("it leaves its peers alone while a router relays, even a distant one", async () => {
+  must(fleet.served.get("router-1"), "a router").line = { delayMs: 400, charsPerMs: 1000 };
+  setStale(true);
+  await fleet.clock.run(2 * BORROWED_MS);
+  expect([listed(), isLenderPeer()]).toEqual(["new", false]);
+});
+
+test.each(["down", "frozen", "cut off from the region"] as const)(
+  "it borrows from a peer once all four routers are %s, but only for its own region",
+  async (how) => {
+    while (fleet.routers.length < 4) fleet.addRouter();
+    setStale(true);
+    await fleet.clock.run(BORROWED_MS);
+    for (const router of fleet.routers.map((_, n) => `router-${n + 1}`)) {
+      if (how === "cut off from the region")
+        for (const api of ["iad-1", "iad-2"]) fleet.refused.add(`${router}>${api}`);
+      else fleet.set(how, router);
+    }
+    fleet.place("iad", "web", "newer");
+    await fleet.clock.run(10_000);
+    expect([listed(), isLenderPeer(), ageMs() < 1000]).toEqual(["newer", true, true]);
+    // This worker knows routers, so even a peer that believes in a standalone fleet speaks only for the region.
+    for (const agent of iad) agent.isWholeFleet = true;
+    fleet.place("iad", "web");
+    await fleet.clock.run(2000);
+    expect((await fleet.seen(worker, "web", "own")).placement.result).toBe("absent");
+    const inAllRegions = how === "cut off from the region" ? "absent" : "unknown"; // Only a router can speak for fra.
+    expect((await fleet.seen(worker, "web", "endpoints")).placement.result).toBe(inAllRegions);
+  },
+);
+
+test("40 unreachable peers do not delay its return to a router", async () => {
+  fleet.addRegion("iad", 40).forEach((_, n) => fleet.refused.add(`worker>iad-${n + 1}`));
+  fleet.set("down", "router-1");
+  setStale(true);
+  await fleet.clock.run(30_000);
+  expect(listed()).toBe("old");
+  fleet.set("running", "router-1");
+  await fleet.clock.run(4000);
+  expect(listed()).toBe("new");
+});
+
 test("it finds the router that reaches its region", async () => {
+  refusePeers();
   fleet.addRouter();
   for (const api of ["iad-1", "iad-2"]) fleet.refused.add(`router-1>${api}`);
   setStale(true);

@@ -127,6 +127,11 @@ export class Link<Part> {
     return this.#peers.inOrder().map(({ api }) => api);
   }
 
+  /** The agents at the other end: which one is the primary, and what it last reported. */
+  get peers(): Readonly<Pick<Peers<Part>, "primary" | "hasFailed">> {
+    return this.#peers;
+  }
+
   /** The reason for the current outage, in which no agent responds. Undefined if there is no outage. */
   get failure(): string | undefined {
     return this.#outages.current?.reason;

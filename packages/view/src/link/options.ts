@@ -20,8 +20,8 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
   readonly generation?: () => number;
   /** Whether a slow request may also be sent to a second agent. */
   readonly mayHedge?: () => boolean;
-  /** Called once before each new connection. If it returns false, the request makes do with the open connections. */
-  readonly takeDial?: () => boolean;
+  /** Called before each new connection. If it returns false, the request goes to the next agent instead. */
+  readonly takeDial?: (api: string) => boolean;
   /**
    * Set only for a router's link to a region, which then decides whether that region is lost. Returns whether an outage
    * is known to be the region's fault, rather than this router's.

@@ -48,6 +48,8 @@ export class Peer<Part> {
   isStale = false;
   /** True if the agent reports that some member of its region is lagging. */
   isUneven = false;
+  /** True if the agent has confirmed that its region is the whole fleet. */
+  isWholeFleet = false;
   /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;
   /** The agent's cluster no longer lists it. */
@@ -155,6 +157,7 @@ export class Peer<Part> {
     this.isBehind = status.behind === true;
     this.isStale = status.stale_ms !== undefined;
     this.isUneven = status.uneven === true;
+    this.isWholeFleet = status.whole_fleet === true;
     this.unreached = unreached;
     this.excluded = status.excluded ?? this.excluded;
     this.hasRollCall = status.witnessed === true;

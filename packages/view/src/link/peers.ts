@@ -71,6 +71,11 @@ export class Peers<Part> {
     return this.primary.isUnlisted ? [this.primary.api, ...listed] : listed;
   }
 
+  /** Whether the agent has failed, been late or reported a problem since its last good response. */
+  hasFailed(api: string): boolean {
+    return (this.#byAddress.get(api)?.failedMs ?? -Infinity) > -Infinity;
+  }
+
   ensureConnected(peer: Peer<Part>): void {
     peer.open(this.#connect, this.#events);
   }
@@ -105,9 +110,9 @@ export class Peers<Part> {
 
   /** Drops the peers that are no longer `candidates`. A peer that its cluster does not list may be cut off from it. */
   dropUnlisted(): void {
-    const addressesToKeep = this.candidates();
+    const addressesToKeep = new Set(this.candidates());
     for (const [api, peer] of this.#byAddress) {
-      if (addressesToKeep.includes(api)) continue;
+      if (addressesToKeep.has(api)) continue;
       this.#byAddress.delete(api);
       this.#events.onClosed(peer, "its cluster no longer names it");
     }

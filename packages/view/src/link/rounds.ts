@@ -168,9 +168,9 @@ export class Rounds<Part> {
     const hasAttemptsLeft = round.tried.size < config.attemptsMax;
     const untried = hasAttemptsLeft ? this.#peers.inOrder().filter((it) => !round.tried.has(it)) : [];
     const hasCallers = round.callers.length > 0;
-    const best = untried.find((it) => it.mayBeAsked(nowMs, hasCallers, config));
-    const isDialRefused = best?.isOpen === false && this.#options.takeDial?.() === false;
-    const peer = isDialRefused ? untried.find(({ isOpen }) => isOpen) : best;
+    const peer = untried.find(
+      (it) => it.mayBeAsked(nowMs, hasCallers, config) && (it.isOpen || this.#options.takeDial?.(it.api) !== false),
+    );
     if (peer !== undefined) return this.#sendAndScheduleHedge(round, peer, nowMs);
     if (round.awaited.size > 0) return;
     // The agents that could not be asked are reported with their earlier failures.

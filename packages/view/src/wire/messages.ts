@@ -126,6 +126,8 @@ interface WorkerStatus {
   readonly uneven?: true;
   /** The region was just restored, so subscribers should keep their lists of the old generation for now. */
   readonly settling?: true;
+  /** The worker has confirmed with its peers that the fleet has no routers. Workers of 0.6.0 never send this. */
+  readonly whole_fleet?: true;
 }
 
 /** The status fields that only routers send. */

@@ -4,7 +4,7 @@
  * fetches ("borrows") the apps that clients request from a healthy agent of the same region:
  *
  *   healthy agent ──► router ──link──► this worker
- *   healthy agent ─────────────link──► this worker, if it knows no router
+ *   healthy agent ─────────────link──► this worker, if no router can relay the region
  *
  * The agent at the other end of the link is the "lender".
  * If that path fails too, the worker has a stale borrowed copy and a stale replica, and this class chooses one.
@@ -69,6 +69,7 @@ export class BorrowedRegion {
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
   #reachesNoPeer = false;
+  #isLenderWholeFleet = false;
   #isClosed = false;
   #openedMs = -Infinity;
 
@@ -88,6 +89,17 @@ export class BorrowedRegion {
   /** Whether borrowing is possible now, because the link reaches an agent of the region that is up to date. */
   get canBorrow(): boolean {
     return this.#link?.isCurrent === true;
+  }
+
+  /** Whether the lender is another worker rather than a router. */
+  get isLenderPeer(): boolean {
+    const lender = this.#link?.peers.primary;
+    return lender !== undefined && !this.#options.routers().includes(lender.api);
+  }
+
+  /** Whether a current lender has confirmed that the fleet has no other region. */
+  get isLenderWholeFleet(): boolean {
+    return this.#isLenderWholeFleet;
   }
 
   /** Whether all lists come from a lender that has the drain or removal of this worker, which may be `WHOLE_REGION`. */
@@ -204,7 +216,12 @@ export class BorrowedRegion {
       this.#isListedAsOutOfService(),
       this.#options.own.reachesNoPeer?.() === true,
     ];
-    const affectsAllApps = isOutOfService !== this.#isWorkerOutOfService || reachesNoPeer !== this.#reachesNoPeer;
+    const isLenderWholeFleet = this.canBorrow && this.#link?.peers.primary?.isWholeFleet === true;
+    const affectsAllApps =
+      isOutOfService !== this.#isWorkerOutOfService ||
+      reachesNoPeer !== this.#reachesNoPeer ||
+      isLenderWholeFleet !== this.#isLenderWholeFleet;
+    this.#isLenderWholeFleet = isLenderWholeFleet;
     this.#isWorkerOutOfService = isOutOfService;
     this.#reachesNoPeer = reachesNoPeer;
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.

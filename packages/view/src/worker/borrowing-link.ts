@@ -1,7 +1,7 @@
 /**
- * Creates the link over which a worker with a stale replica borrows its own region's apps. The link leads to the
- * routers, which relay the region. A worker that knows no router connects to its peers instead, and reads the feed that
- * they would serve to a router. That feed always has the peer's own replica, so a borrowed list is never lent on.
+ * Creates the link over which a worker with a stale replica borrows its own region's apps. The link tries the routers,
+ * which relay the region. If none of them can, it tries the worker's peers, and reads the feed that they would serve to
+ * a router. That feed always has the peer's own replica, so a borrowed list is never lent on.
  */
 import type { EndpointRules } from "@patina/endpoints";
 import type { Clock } from "../clock.js";
@@ -33,28 +33,33 @@ export interface BorrowingLinkOptions {
 }
 
 export function createBorrowingLink(region: string, options: BorrowingLinkOptions, dials: DialBudget): RegionLink {
-  const { routers, peers } = options;
-  // A fleet can gain its first router while the link is open.
-  const lendingPeers = (): RegionPeers | undefined => (routers().length === 0 ? peers : undefined);
-  const connect: Connect<RegionPart> = (api, events) => {
-    const lenders = lendingPeers();
-    if (lenders !== undefined) return connectWhileCurrent(lenders, api, events);
-    const channel = options.connect(api, events);
-    channel.send({ only: region });
-    return channel;
-  };
-  return new Link({
+  const { peers } = options;
+  // The link reads the lists before each attempt. The attempt then asks about many agents, and reuses the lists.
+  let routers: readonly string[] = [];
+  let peerCount = 0;
+  const link: RegionLink = new Link({
     clock: options.clock,
     config: { ...options.linkConfig, ...borrowingLinkConfig },
     columns: columnsOf(options.rules),
-    agents: () => lendingPeers()?.apis() ?? routers(),
-    connect,
-    takeDial: () => {
-      const lenders = lendingPeers();
-      return lenders === undefined || dials.take(lenders.apis().length, options.clock.monotonicMs());
+    agents: () => {
+      const peerApis = peers?.apis() ?? [];
+      [routers, peerCount] = [options.routers(), peerApis.length];
+      return [...routers, ...peerApis];
+    },
+    connect: (api, events) => {
+      if (peers !== undefined && !routers.includes(api)) return connectWhileCurrent(peers, api, events);
+      const channel = options.connect(api, events);
+      channel.send({ only: region });
+      return channel;
+    },
+    // The budget covers only the peers, so that a region full of stale peers does not delay the return to a router.
+    takeDial: (api) => {
+      if (routers.includes(api)) return true;
+      return routers.every((it) => link.peers.hasFailed(it)) && dials.take(peerCount, options.clock.monotonicMs());
     },
     sizeOf: sizeOfRegionPart,
   });
+  return link;
 }
 
 /**

@@ -103,12 +103,21 @@ export class WorkerSource implements ViewSource {
     need: DetailLevel,
     nowMs: number,
   ): OtherRegions {
-    const { own: replica, routers } = this.#options;
-    if (replica.isWholeFleet?.() === true) return NO_OTHER_REGIONS;
+    const { routers } = this.#options;
+    if (this.isWholeFleet) return NO_OTHER_REGIONS;
     // Without data from a router, all other regions are reported as missing.
     if (fromRouter === undefined || routers().length === 0)
       return { ...allMissing(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
     return otherRegions(this.link, fromRouter, need, nowMs, this.#options);
+  }
+
+  /**
+   * Whether no other region exists. The fleet may have gained routers since this worker's replica became stale, so a
+   * stale worker needs its lender to confirm that it is still standalone.
+   */
+  get isWholeFleet(): boolean {
+    const { own: replica } = this.#options;
+    return replica.isWholeFleet?.() === true || (this.borrowed.isLenderWholeFleet && replica.isStandalone?.() === true);
   }
 
   /**

@@ -82,9 +82,14 @@ export interface CatalogSource {
   readonly mayHave: (region: string, app: string) => boolean;
   /**
    * On a worker, records that a client has requested the app. Returns a promise to await if the worker's replica is
-   * stale, and the app is being fetched from a router instead.
+   * stale, and the app is being fetched from a router or a peer instead.
    */
   readonly follow?: (app: string) => Promise<unknown> | undefined;
+  /**
+   * On a worker, keeps the app borrowed whenever the replica is stale, until the returned function is called. A request
+   * that waits for changes needs this, because the effect of `follow` can expire before the wait ends.
+   */
+  readonly hold?: (app: string) => () => void;
 }
 
 export interface GlobalContext extends RegionalContext {

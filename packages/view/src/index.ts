@@ -58,3 +58,4 @@ export type { AskResult } from "./link/rounds.js";
 export type { AppFormat, FeedSource } from "./feed/source.js";
 export { snapshotAgeFunction } from "./sources/snapshot-age.js";
 export { withLocalCorrections } from "./worker/amend.js";
+export { borrowedAgeMs } from "./worker/borrowed-region.js";

@@ -13,7 +13,8 @@ import { AppStreams } from "./app-streams.js";
 
 let region: RegionStore;
 let hasSynced: boolean;
-const replica = replicaStateOf({ ...CURRENT_REPLICA, hasSynced: () => hasSynced });
+let staleSinceMs: number | undefined;
+const replica = replicaStateOf({ ...CURRENT_REPLICA, hasSynced: () => hasSynced, staleSinceMs: () => staleSinceMs });
 let daemon: {
   database: RegionStore["database"];
   replica: typeof replica;
@@ -31,6 +32,7 @@ beforeEach(() => {
   const { database } = region;
   over = new AbortController();
   hasSynced = false;
+  staleSinceMs = undefined;
   daemon = {
     database,
     replica,
@@ -85,6 +87,7 @@ test("the watch ends instead of reporting an app as absent, so that the router a
   expect(await next(streams.watch("none", 10, over.signal))).toEqual({
     region: "iad",
     generation: 1,
+    age_ms: 0,
     class: null,
     machines: [],
   });
@@ -123,6 +126,18 @@ test("the catalog has the generation, every app without its destroyed machines, 
   expect(first).toMatchObject([{ generation: 1 }, { app: "web", instances: [{ id: "m1" }] }, { synced: true }]);
   put("m1", "destroyed");
   expect(await next(lines)).toEqual({ app: "web" });
+});
+
+test("a stale replica's catalog states its age before the first app, and takes that back once it is current", async () => {
+  hasSynced = true;
+  staleSinceMs = systemClock.monotonicMs() - 30_000;
+  put("m1", "started");
+  const lines = streams.catalog(over.signal);
+  expect(await next(lines)).toEqual({ generation: 1 });
+  expect(((await next(lines)) as { age_ms: number }).age_ms).toBeGreaterThanOrEqual(30_000);
+  expect(await next(lines)).toMatchObject({ app: "web" });
+  staleSinceMs = undefined;
+  expect([await next(lines), await next(lines)]).toEqual([{ age_ms: 0 }, { synced: true }]);
 });
 
 test("a caller that has all streams gives one up for another caller", async () => {

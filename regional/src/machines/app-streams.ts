@@ -7,7 +7,9 @@
  */
 import { AppError, FairShares, type ReplicaState } from "@patina/base";
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
+import { monotonicMs } from "@patina/system";
 import type { AppReply, Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
+import { CatalogAge } from "./catalog-age.js";
 
 /** The limits on open streams. */
 const WATCHES_MAX = 4096;
@@ -80,7 +82,10 @@ export class AppStreams {
     return line;
   }
 
-  /** Streams every app, then a `synced` line, and then each app that changes. Throws `not-ready` or `too-many`. */
+  /**
+   * Streams every app, then a `synced` line, and then each app that changes. While any app may be out of date, further
+   * lines state the age. Throws `not-ready` or `too-many`.
+   */
   catalog(disconnected: AbortSignal, client = ""): Lines {
     if (!this.#inputs.replica.may("serve"))
       throw new AppError("not-ready", "this agent has not caught up with its region yet");
@@ -89,15 +94,17 @@ export class AppStreams {
 
   async *#catalog(signal: AbortSignal): Lines {
     yield jsonLine({ generation: this.#inputs.cluster.generation });
+    const age = new CatalogAge(this.#inputs.replica);
     for await (const feedLine of feedLines(this.#inputs.feed, { all: true }, CATALOG_KEEPALIVE_MS, signal)) {
-      if (feedLine === QUIET) {
-        yield KEEPALIVE_LINE;
-        continue;
-      }
-      const reply = JSON.parse(feedLine) as LinkReply<RegionPart>;
+      const reply = feedLine === QUIET ? undefined : (JSON.parse(feedLine) as LinkReply<RegionPart>);
+      if (reply !== undefined && "app" in reply) age.note(reply, monotonicMs());
+      // The age comes first, so that the client never takes an old app for current.
+      const ageMs = age.takeDue(monotonicMs());
+      if (ageMs !== undefined) yield jsonLine({ age_ms: ageMs });
       // A reply without `app` says that every app has been sent once. A reply without `part` reports an app's failure,
       // and is skipped.
-      if (!("app" in reply)) yield jsonLine({ synced: true });
+      if (reply === undefined) yield KEEPALIVE_LINE;
+      else if (!("app" in reply)) yield jsonLine({ synced: true });
       else if (reply.part !== undefined) yield jsonLine(catalogEntry(reply.app, reply.part));
     }
   }
@@ -105,10 +112,10 @@ export class AppStreams {
 
 /** Reduces an app's state to at most `limit` machines, and omits the workers' addresses (`nodes`). */
 function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, rules: EndpointRules): RegionPart {
-  if (part.class === null) return part;
+  // The part has `age_ms` only while its data may be out of date. Otherwise the age is 0.
+  if (part.class === null) return { age_ms: 0, ...part };
   const machines = truncateMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;
-  // The part has `age_ms` only while this agent lags behind its region or the app's workers. Otherwise the age is 0.
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 

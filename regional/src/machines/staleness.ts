@@ -27,6 +27,16 @@ export function staleMsOf({ replica }: Pick<Daemon, "replica">, now = systemNow)
   return msSince(replica.staleSinceMs, now);
 }
 
+/** Calls the listener when the replica becomes stale, and when it stops being stale. */
+export function onStalenessToggled(daemon: Pick<Daemon, "replica" | "onEvent">, listener: () => void): void {
+  let wasStale = daemon.replica.is("stale");
+  daemon.onEvent(() => {
+    if (wasStale === daemon.replica.is("stale")) return;
+    wasStale = !wasStale;
+    listener();
+  });
+}
+
 /**
  * The time since a monotonic instant, or 0 without one. An instant always gives at least 1, because 0 means "up to
  * date".

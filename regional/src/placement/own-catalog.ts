@@ -20,6 +20,7 @@ import {
   type View,
   type WorkerSource,
 } from "@patina/view";
+import { onStalenessToggled } from "../machines/staleness.js";
 
 interface OwnCatalogInputs {
   readonly daemon: Daemon;
@@ -39,6 +40,15 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
     regions: () => [ownRegion],
     mayHave: () => true, // Could this region have the app? Only a router has an index that could rule that out.
     follow: (app) => subscribeInOwnRegion(view, app),
+    hold: (app) => {
+      // `follow` has refused the app if its name is invalid or the view is full.
+      if (!view.isSubscribed(app)) return () => undefined;
+      source.borrowed.hold(app);
+      return () => {
+        void subscribeInOwnRegion(view, app); // The client's next request would otherwise have to borrow the app again.
+        source.borrowed.release(app);
+      };
+    },
     onRegion: (addRegion) => {
       const connect = connectLocally<RegionPart>(feed, clock);
       const link: RegionLink = new Link({
@@ -49,6 +59,9 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
         agents: () => [ownRegion], // A placeholder for the address, which an in-process connection does not need.
         sizeOf: sizeOfRegionPart,
       });
+      // The catalog learns the replica's state from the link's pings. The next regular ping would come too late, and the
+      // catalog would disagree with the other interfaces meanwhile.
+      onStalenessToggled(daemon, () => link.fetchOrPing(undefined, () => undefined));
       daemon.onStop(() => link.close());
       addRegion(ownRegion, link, source.borrowed);
     },
@@ -58,8 +71,8 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
 /**
  * Subscribes to an app's endpoints in this region (`"own"`). Returns a promise if the endpoints have yet to arrive.
  *
- * The subscription matters while the worker's replica is stale. The worker then fetches fresher copies through a
- * router, but only of subscribed apps. If the view is full (`too-many`), the catalog keeps using the replica.
+ * The subscription matters while the worker's replica is stale. The worker then fetches fresher copies from a
+ * lender, but only of subscribed apps. If the view is full (`too-many`), the catalog keeps using the replica.
  */
 function subscribeInOwnRegion(view: View, app: string): Promise<unknown> | undefined {
   try {

@@ -1,8 +1,10 @@
 /** Creates a worker's two feeds: one for routers, and one for clients that watch an app. */
 import type { Daemon } from "@patina/daemon";
+import { everySeconds } from "@patina/system";
 import { systemClock as clock } from "@patina/view-io";
 import {
   type AppReply,
+  borrowedAgeMs,
   defaultViewConfig as viewConfig,
   Feed,
   type RegionPart,
@@ -13,6 +15,7 @@ import { appNames } from "../machines/app-list.js";
 import type { AppReader } from "../machines/app-reader.js";
 import type { RegionAppStates } from "../machines/region-app-states.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
+import { onStalenessToggled, staleMsOf } from "../machines/staleness.js";
 import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import type { Routers } from "../routers/routers.js";
 import { parseToken, type WriteWaiter } from "./read-your-writes.js";
@@ -56,22 +59,29 @@ export function openRouterFeed(
   return feed;
 }
 
+/** How often a watch repeats an unchanged app whose age is above 0. */
+const REPEAT_AGED_EVERY_SECONDS = 4;
+
 /**
  * Opens the feed for clients that watch an app. This feed normally serves the replica too. But the replica can become
- * stale, for example if the gossip port is blocked. The feed then serves copies that `borrowed` relays through a
- * router from another agent of the region.
+ * stale, for example if the gossip port is blocked. The feed then serves the copies that `borrowed` fetches from a
+ * router or a peer. Its clients see no status, so each state's `age_ms` covers the staleness of its source.
  */
-export function openWatchFeed(appStates: RegionAppStates, { borrowed }: WorkerSource, generation: number): Feed {
+export function openWatchFeed(daemon: Daemon, appStates: RegionAppStates, { borrowed }: WorkerSource): Feed {
+  /** The apps whose last state had an age. That age changes even while the machines stay the same. */
+  const agedApps = new Set<string>();
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
-    if (borrowed.isAwaited(app)) return undefined; // Send nothing until the relayed copy arrives.
+    if (borrowed.isAwaited(app)) return undefined; // Send nothing until the borrowed copy arrives.
     const fromReplica = appStates.replyOf(app);
-    const relayed = borrowed.replacementFor(app, fromReplica.part);
-    if (relayed === undefined) return fromReplica;
-    // The relayed copy may itself have been missing changes for `staleMs`. Clients see only `age_ms`, so raise that
-    // field to at least `staleMs`.
-    const { part, staleMs } = relayed;
-    return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
+    const lent = borrowed.replacementFor(app, fromReplica.part);
+    const part = lent?.part ?? fromReplica.part;
+    if (part === undefined) return fromReplica;
+    const ageMs = lent ? borrowedAgeMs(lent, clock.monotonicMs()) : Math.max(part.age_ms ?? 0, staleMsOf(daemon));
+    if (ageMs === 0) return fromReplica;
+    agedApps.add(app);
+    return { app, part: { ...part, age_ms: ageMs } };
   };
+  const { generation } = daemon.database.cluster;
   const feed = new Feed({
     clock,
     appsMax: viewConfig.appsMax,
@@ -84,5 +94,12 @@ export function openWatchFeed(appStates: RegionAppStates, { borrowed }: WorkerSo
   });
   appStates.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
   borrowed.onChanged((app) => feed.changed(app));
+  onStalenessToggled(daemon, () => feed.changedAll());
+  const repeatAgedApps = (): void => {
+    const apps = [...agedApps];
+    agedApps.clear(); // The feed reads only the apps that are still watched, which adds them again.
+    for (const app of apps) feed.changed(app);
+  };
+  daemon.onStop(everySeconds(REPEAT_AGED_EVERY_SECONDS, repeatAgedApps));
   return feed;
 }

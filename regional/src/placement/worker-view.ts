@@ -92,7 +92,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const file = openCacheFile(options, source, view);
-  const watchFeed = openWatchFeed(appStates, source, daemon.database.cluster.generation);
+  const watchFeed = openWatchFeed(daemon, appStates, source);
 
   daemon.onStop(async () => {
     await file.waitForLogRestart();

@@ -231,6 +231,9 @@ export const appRoutes = declare({
           ...availabilityFields(),
         }),
         z.object({ synced: z.literal(true) }).describe("Every app has been sent once."),
+        z
+          .object({ age_ms: z.number() })
+          .describe("Repeated while any app may be out of date, and then sent once with 0."),
         keepAlive(),
       ]),
     ),

@@ -45,6 +45,8 @@ export interface Answer {
 export interface CachedAnswer extends Answer {
   /** The version of the response's app when it was last computed. Without an app, it is the whole catalog's version. */
   readonly version: number;
+  /** The monotonic time at which the response was last computed. */
+  readonly computedMs: number;
   /** Until this monotonic time, the response is reused even if the catalog has changed. See `REUSE_FACTOR`. */
   readonly reuseUntilMs: number;
 }
@@ -75,7 +77,7 @@ export class AnswerCache {
     const answer = this.#compute(question, app, version, cached);
     const tookMs = this.#monotonicMs() - beganMs;
     const reuseUntilMs = tookMs < SLOW_MS ? NEVER_REUSED : beganMs + Math.min(REUSE_MAX_MS, tookMs * REUSE_FACTOR);
-    const entry = { ...answer, app, version, reuseUntilMs };
+    const entry = { ...answer, app, version, computedMs: beganMs, reuseUntilMs };
     this.#cache.set(question.key, entry);
     return entry;
   }

@@ -27,10 +27,8 @@ export function assertAnswerable(sources: Sources, { dc, filter, key }: Query, a
   const filtersOnMeta = filter !== undefined && key.includes("Meta");
   if (app !== undefined && filtersOnMeta && catalog.isShortened(app, dc))
     throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
-  // A region starts as `loading`. It becomes `known` once its machines have loaded, or `unknown` if loading fails.
-  // After a long outage, it is `lost`.
-  const areAllRegionsLoaded = catalog.regions("known").length === regions.length;
-  if (!areAllRegionsLoaded) assertNoRegionMissing(sources, dc, app);
+  if (app === undefined) assertRegionsLoaded(catalog, dc);
+  else assertAppKnown(sources, dc, app);
 }
 
 /** Whether a request can be answered without waiting for the rest of the catalog's initial load. */
@@ -48,23 +46,29 @@ export function hasLoadedEnough(catalog: Catalog, question: Pick<Question, "serv
 }
 
 /**
- * Throws if the request needs a region that is still loading. A region that is down (`unknown` or `lost`) causes an
- * error only if there is nothing else to return, so that its outage does not hide the other regions' machines.
+ * Throws if a list of all apps needs a region that is still loading. A region that is down (`unknown` or `lost`) causes
+ * an error only if there is nothing else to return, so that its outage does not hide the other regions' machines.
  */
-function assertNoRegionMissing(sources: Sources, dc: string | undefined, app: string | undefined): void {
-  const { catalog, mayHave } = sources;
-  const isRelevant = (region: string): boolean => {
-    if (dc !== undefined && dc !== region) return false;
-    return app === undefined || mayHave(region, app);
-  };
-  // Ignore a loading region if it has already delivered the requested app's machines.
-  const loading = catalog.regions("loading").filter((region) => isRelevant(region) && !catalog.hasArrived(region, app));
-  const down = catalog.regions("unknown", "lost").filter(isRelevant);
-  if (loading.length > 0) throw machinesNotKnown([...loading, ...down]);
-  if (down.length === 0) return;
-  const hasAnythingToReturn =
-    app === undefined ? catalog.regions("known").some(isRelevant) : catalog.machines(app, dc).length > 0;
-  if (!hasAnythingToReturn) throw machinesNotKnown(down);
+function assertRegionsLoaded(catalog: Catalog, dc: string | undefined): void {
+  const requested = (regions: readonly string[]): string[] => regions.filter((it) => (dc ?? it) === it);
+  const missing = requested(catalog.regions("loading", "unknown", "lost"));
+  const isLoading = requested(catalog.regions("loading")).length > 0;
+  if (isLoading || requested(catalog.regions("known")).length === 0) throw machinesNotKnown(missing);
+}
+
+/**
+ * Throws if the app's machines are about to arrive from a loading region. Also throws if the catalog has none of the
+ * app's machines, but cannot rule the app out in a requested region. Other interfaces call that result `unknown`.
+ */
+function assertAppKnown({ catalog, mayHave }: Sources, dc: string | undefined, app: string): void {
+  const inDoubt = catalog.regionsInDoubt(app, mayHave);
+  if (inDoubt.length === 0) return;
+  if (dc !== undefined) {
+    if (inDoubt.includes(dc)) throw machinesNotKnown([dc]);
+    return;
+  }
+  const isArriving = catalog.regions("loading").some((it) => inDoubt.includes(it) && mayHave(it, app));
+  if (isArriving || catalog.machines(app).length === 0) throw machinesNotKnown(inDoubt);
 }
 
 function machinesNotKnown(regions: readonly string[]): ConsulError {

@@ -9,7 +9,7 @@
 import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Catalog } from "@patina/view";
-import { type Answer, AnswerCache, type CachedAnswer, type Question } from "./answer-cache.js";
+import { AnswerCache, type CachedAnswer, type Question } from "./answer-cache.js";
 import { type Waiter, WaitingQueries } from "./waiting-queries.js";
 
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
@@ -33,23 +33,32 @@ export class Answers {
     });
   }
 
-  current(question: Question): Answer {
-    return this.#current(question);
+  current(question: Question): CachedAnswer {
+    const app = this.#appOf(question);
+    question.assertAnswerable(app);
+    return this.#cache.get(question, app);
+  }
+
+  /** How far out of date the response may be, for a client that has asked about the region `dc` or about all regions. */
+  ageMs({ app, version, computedMs }: CachedAnswer, dc: string | undefined): number {
+    const ageMs = this.#catalog.ageMs(app, dc);
+    // A response that was slow to compute may be reused although the catalog has changed.
+    return version === this.#catalog.version(app) ? ageMs : ageMs + Math.ceil(this.#monotonicMs() - computedMs);
   }
 
   /**
    * Returns at once if the client's index is lower than the current one. Otherwise it waits for the next change or the
    * timeout, even if the client's index is higher, as it can be if it came from another router.
    */
-  async blockingQuery(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
-    let answer = this.#current(question);
+  async blockingQuery(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<CachedAnswer> {
+    let answer = this.current(question);
     const initialIndex = answer.index;
     if (index < initialIndex) return answer;
     await this.#waiting.run(waitMs, waiter, async (waitEnded) => {
       while (answer.index === initialIndex && !waitEnded.aborted) {
         // A rejection only means that the wait has ended, which the loop's condition detects.
         await this.#untilOutdated(question, answer, waitEnded).catch(() => undefined);
-        answer = this.#current(question);
+        answer = this.current(question);
       }
     });
     return answer;
@@ -64,19 +73,13 @@ export class Answers {
    * Finds the app for the requested service, ignoring case as Consul does. The result is not cached, because an app
    * such as `Web` may appear beside `web`, or replace it.
    */
-  appOf({ service }: Question): string | undefined {
+  #appOf({ service }: Question): string | undefined {
     return service === undefined ? undefined : this.#catalog.appNamed(service);
   }
 
   /** A response that is slow to compute is reused for a while after a change. This ends that reuse for one app. */
   expire(app: string): void {
     this.#cache.expire(app);
-  }
-
-  #current(question: Question): CachedAnswer {
-    const app = this.appOf(question);
-    question.assertAnswerable(app);
-    return this.#cache.get(question, app);
   }
 
   /** Waits until the catalog is newer than the cached response, and the response's period of reuse is over. */

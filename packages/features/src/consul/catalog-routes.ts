@@ -69,11 +69,15 @@ async function answer(api: CatalogApi, c: Context, view: View, service?: string)
   const lookup = questionOf(api, view, query, c.req.param("name") ?? "", service);
   await api.untilLoaded(() => hasLoadedEnough(catalog, lookup));
   await api.subscribeAndCatchUp(lookup);
-  // A blocking query waits here for a result that is newer than the client's index.
-  const result = await cache.blockingQuery(lookup, query.index, query.waitMs, waiterOf(c));
-  if (service !== undefined) assertStillPermitted(api, admittedOf(c), service, result);
-  const ageMs = catalog.ageMs(cache.appOf(lookup));
-  return jsonText(c, result.text, headersOf(query, result.index, ageMs));
+  const release = service === undefined ? undefined : api.hold?.(catalog.appNamed(service));
+  try {
+    // A blocking query waits here for a result that is newer than the client's index.
+    const result = await cache.blockingQuery(lookup, query.index, query.waitMs, waiterOf(c));
+    if (service !== undefined) assertStillPermitted(api, admittedOf(c), service, result);
+    return jsonText(c, result.text, headersOf(query, result.index, cache.ageMs(result, query.dc)));
+  } finally {
+    release?.();
+  }
 }
 
 /**

@@ -45,9 +45,10 @@ export class DirectAnswers {
     const parsed = this.#parsedRequests.get(url) ?? this.#parse(url);
     // `subscribeAndCatchUp` returns a promise if data must be awaited, which the fast path cannot do.
     if (parsed === undefined || this.#api.subscribeAndCatchUp(parsed.question) !== undefined) return undefined;
-    const { answers, catalog } = this.#api;
-    const { text, bytes, index } = answers.current(parsed.question);
-    const ageMs = catalog.ageMs(answers.appOf(parsed.question));
+    const { answers } = this.#api;
+    const answer = answers.current(parsed.question);
+    const { text, bytes, index } = answer;
+    const ageMs = answers.ageMs(answer, parsed.query.dc);
     if (parsed.head?.index !== index || parsed.head.ageMs !== ageMs) {
       const headers = Object.entries({ ...USUAL_HEADERS, ...headersOf(parsed.query, index, ageMs) }).flat();
       parsed.head = { index, ageMs, headers };

@@ -84,13 +84,14 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     untilLoaded,
     // Runs before each lookup. Returns a promise if the lookup must wait for newer data, and otherwise undefined.
     subscribeAndCatchUp: ({ service }) => {
-      // If this worker's database is stale, the worker fetches the app from a router.
+      // If this worker's database is stale, the worker fetches the app from a router or a peer.
       const pendingFetch = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
       // A service that was just registered on this worker may not have reached the catalog yet.
       const pendingRegistration = registrations.pending(service);
       if (pendingRegistration === undefined) return pendingFetch;
       return pendingRegistration.then(async () => pendingFetch); // Waits for both.
     },
+    hold: source.hold,
     answers,
     self,
     // The agent's entry in the list of nodes. It has the host of the gossip address, whereas `self` has the API's host.

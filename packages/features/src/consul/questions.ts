@@ -7,6 +7,7 @@
  */
 import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
+import type { CatalogSource } from "../context.js";
 import type { Question } from "./answer-cache.js";
 import { assertAnswerable } from "./answerable.js";
 import type { Answers } from "./answers.js";
@@ -20,6 +21,7 @@ export interface CatalogApi {
   readonly untilLoaded: (hasEnough: () => boolean) => Promise<void>;
   /** Returns a promise to await if newer data for the app is about to arrive. Call this for each request. */
   readonly subscribeAndCatchUp: (question: Question) => Promise<unknown> | undefined;
+  readonly hold?: CatalogSource["hold"];
   readonly answers: Answers;
   readonly self: Self;
   /** The agent's own node. It is listed even without services, because clients look up the node of `/v1/agent/self`. */

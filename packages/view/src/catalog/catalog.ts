@@ -53,7 +53,7 @@ export class Catalog {
 
   /**
    * Adds or replaces a region, or removes it if `link` is undefined. `borrowed` is a fallback for this agent's own
-   * region: while the local replica is stale, it supplies apps that were fetched through a router.
+   * region: while the local replica is stale, it supplies apps that were fetched from a router or a peer.
    */
   setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
     this.#regions.get(name)?.listing.end();
@@ -131,16 +131,30 @@ export class Catalog {
     return app !== undefined && this.#regions.get(region)?.machineCounts.has(app) === true;
   }
 
+  /**
+   * Returns the regions that may run the app, although the catalog has none of its machines there. `mayHave` says
+   * whether the routers' index lists an app in a region.
+   */
+  regionsInDoubt(app: string, mayHave: (region: string, app: string) => boolean): string[] {
+    const inDoubt: string[] = [];
+    for (const [name, region] of this.#regions) if (!region.knows(app, mayHave)) inDoubt.push(name);
+    return inDoubt;
+  }
+
   /** Whether long values were omitted from the app's rows, in any region or in the given one. */
   isShortened(app: string, region?: string): boolean {
     if (region !== undefined) return this.#regions.get(region)?.reader.part(app)?.shortened === true;
     return [...this.#regions.values()].some(({ reader }) => reader.part(app)?.shortened === true);
   }
 
-  /** How far out of date this app, or any app, may be. It is 0 while all its regions are current. */
-  ageMs(app?: string): number {
+  /**
+   * How far out of date this app, or any app, may be. It is 0 while all its regions are current. If `region` names one
+   * of the catalog's regions, the others do not count.
+   */
+  ageMs(app?: string, region?: string): number {
     const { clock } = this.#options;
-    const regions = this.#regions.values();
+    const named = region === undefined ? undefined : this.#regions.get(region);
+    const regions = named === undefined ? this.#regions.values() : [named];
     return app === undefined ? ageOfAllAppsMs(regions, clock) : ageOfAppMs(app, regions, clock);
   }
 

@@ -5,7 +5,7 @@
 import type { RegionMachines } from "@patina/endpoints";
 import { machinesIn, type RegionLink } from "../sources/region-state.js";
 import type { RegionPart } from "../wire/messages.js";
-import type { BorrowedRegion } from "../worker/borrowed-region.js";
+import type { Borrowed, BorrowedRegion } from "../worker/borrowed-region.js";
 
 /** One app's machines in one region. If the app is too large to send, `leftOut` counts the omitted machines. */
 export type AppInRegion = RegionMachines & { readonly leftOut?: number };
@@ -31,10 +31,19 @@ export class RegionReader {
     this.borrowed = borrowed;
   }
 
+  /** Whether the region's agent responds, and has all changes of its region. */
+  get isCurrent(): boolean {
+    const { link } = this;
+    return link.failure === undefined && !link.isPrimaryCatchingUp && link.staleness.sinceMs === undefined;
+  }
+
+  borrowedCopy(app: string): Borrowed | undefined {
+    return this.borrowed?.replacementFor(app, this.link.mirror.get(app)?.part);
+  }
+
   /** Returns the app's state: the borrowed copy if one is in use, and otherwise the link's copy. */
   part(app: string): RegionPart | undefined {
-    const part = this.link.mirror.get(app)?.part;
-    return this.borrowed?.replacementFor(app, part)?.part ?? part;
+    return this.borrowedCopy(app)?.part ?? this.link.mirror.get(app)?.part;
   }
 
   /**

@@ -139,8 +139,16 @@ export class BorrowedRegion {
     return this.#statuses.get(app) === "awaited";
   }
 
-  /** Returns the borrowed state to serve instead of the replica's, or undefined if the app is not borrowed. */
-  replacementFor(app: string, stateInReplica: RegionPart | undefined): Borrowed | undefined {
+  /** The apps that are borrowed or awaited. */
+  apps(): Iterable<string> {
+    return this.#statuses.keys();
+  }
+
+  /**
+   * Returns the borrowed state to serve instead of the replica's, or undefined if the app is not borrowed. A caller that
+   * has already read the app from the replica passes it as `stateInReplica`.
+   */
+  replacementFor(app: string, stateInReplica?: RegionPart): Borrowed | undefined {
     const link = this.#link;
     const status = this.#statuses.get(app);
     const entry = link?.mirror.get(app);
@@ -157,7 +165,7 @@ export class BorrowedRegion {
       : withLocalCorrections(lent, {
           worker: own.worker,
           rules,
-          own: stateInReplica,
+          own: stateInReplica ?? own.replyOf(app).part,
           hasWritten,
           reachesNoPeer: this.#reachesNoPeer,
           isLenderSilent: status === "kept",
@@ -303,6 +311,11 @@ export class BorrowedRegion {
   #notify(app: string): void {
     for (const listener of this.#listeners) listener(app);
   }
+}
+
+/** Returns the age of a borrowed copy: its staleness, the lender's own lag or the link's delay, whichever is greatest. */
+export function borrowedAgeMs({ staleMs, part, ageMs }: Borrowed, nowMs: number): number {
+  return Math.max(staleMs, part.age_ms ?? 0, ageMs(nowMs));
 }
 
 /** If the region's agent stated an age for the app's state, adds the time since that state arrived. */

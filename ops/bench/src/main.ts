@@ -33,6 +33,7 @@ import { hurtAppsSuite } from "./suites/hurt-apps.js";
 import { toolsSuite } from "./suites/tools.js";
 import { besideReleaseSuite } from "./suites/beside-release.js";
 import { latencyBesideSuite } from "./suites/beside-release-latency.js";
+import { localAppsSuite } from "./suites/resolve/local-apps.js";
 import { storeBillSuite } from "./suites/store-bill.js";
 import { xdsSuite } from "./suites/xds/suite.js";
 
@@ -51,6 +52,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store-bill", storeBillSuite],
   ["beside-release", besideReleaseSuite],
   ["beside-release-latency", latencyBesideSuite],
+  ["local-apps", localAppsSuite],
   ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
@@ -77,6 +79,7 @@ const ONLY_WHEN_NAMED = [
   "store-bill",
   "beside-release",
   "beside-release-latency",
+  "local-apps",
   "restore",
   "merge",
   "tools",
@@ -95,7 +98,7 @@ const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [--beside COMMIT] [-
 
   SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(", ")}
   --quick   small and short: to see that it runs, not to quote from
-  --beside  the commit that beside-release, busy and dns compare with; by default the last release, ${LAST_RELEASE}
+  --beside  the commit that beside-release, busy, dns and local-apps compare with; by default the last release, ${LAST_RELEASE}
   --only    some cases of dns: ${DNS_CASE_NAMES.join(", ")}
   -o json   a line of JSON for each figure
 

@@ -35,8 +35,9 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
 const SHARE_DIGITS = 6;
 
 export function callerList(known: KnownApp, selection: EndpointSelection, viewpoint: Viewpoint): CallerList {
-  if (!isConfined(known, selection)) return listFor(known, selection, viewpoint);
-  const [region] = regionsInScope(known, selection, viewpoint) ?? [];
+  const scope = known.placement.local && regionsInScope(known, selection, viewpoint);
+  if (scope === undefined || scope.length > 1) return listFor(known, selection, viewpoint);
+  const [region] = scope;
   if (region === undefined) return listForUnknownCaller(known);
   return listFor(withGapsOfRegion(known, region, viewpoint), { ...selection, regions: [region] }, viewpoint);
 }

@@ -82,7 +82,8 @@ test("an outage of the routers or of another region leaves the worker's own list
   const fromIndex = region("fra", [], { source: "index" });
   for (const own of [[], [region("iad", [PRIMARY])]]) {
     const app = db([...own, fromIndex], missing, true);
-    expect(callerList(app, {}, WORKER)).toMatchObject({ result: "found", complete: true, isTold: true, missing: [] });
+    for (const selection of [{}, { regions: ["iad"], tags: ["primary"] }])
+      expect(callerList(app, selection, WORKER)).toMatchObject({ result: "found", complete: true, isTold: true });
     expect(callerList(app, { near: "fra" }, WORKER)).toMatchObject({ result: "unknown", endpoints: undefined });
   }
 });

@@ -53,7 +53,7 @@ export function listOf(workers: readonly Pick<Host, "name">[]): string {
   return names.sort().join(" ");
 }
 
-function listOfPorts(ports: readonly number[]): string {
+export function listOfPorts(ports: readonly number[]): string {
   const workerOf = (port: number): string => WORKERS[Math.floor((port - FIRST_PORT) / PORTS_PER_WORKER)] ?? `${port}`;
   return listOf(ports.map((port) => ({ name: workerOf(port) })));
 }

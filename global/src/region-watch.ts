@@ -38,6 +38,7 @@ export function watchRegions(
   const expectedRegions = (): RegionState[] =>
     [...memoryIndex.regions.values()].filter(({ region }) => publisherAuth.mayPublish(region));
   metrics.addRegionsGauge(() => gradesOf(expectedRegions(), systemNow(), routerDriver.config));
+  metrics.addSearchesGauge(() => router.source.searchedApps);
   const lostRegions = (): string[] =>
     expectedRegions().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
   watchLost(daemon, lostRegions);

@@ -80,6 +80,20 @@ export const PLANTED_VIEW = [
     test: FLEETS,
   },
   {
+    name: "view: a router searches no region whose members lag",
+    file: "packages/router/src/lookups/region-searches.ts",
+    from: "link.isIndexUnreliable || isSilent",
+    to: "isSilent",
+    test: "packages/router/src/views/unreliable-index.test.ts",
+  },
+  {
+    name: "view: a router searches a region again whenever it lags",
+    file: "packages/router/src/lookups/region-searches.ts",
+    from: "> config.searchKeepMs",
+    to: "> config.searchKeepMs * 0",
+    test: "packages/router/src/views/unreliable-index.test.ts",
+  },
+  {
     name: "view: a change that a router withholds ages no list",
     file: `${VIEW}/feed/topic.ts`,
     from: "this.isWithheld = reply === undefined;",

@@ -21,6 +21,14 @@ export interface RouterConfig {
   readonly candidatesMax: number;
   /** The most regions to ask although the index does not list them for the app. The rest are reported as missing. */
   readonly probesMax: number;
+  /** The most regions with an unreliable index that the router searches for its subscribed apps at a time. */
+  readonly searchedRegionsMax: number;
+  /** The most apps that one region is searched for. */
+  readonly searchedAppsMax: number;
+  /** The most subscriptions that all searches together begin per second, because a lagging region may be overloaded. */
+  readonly searchesPerSecond: number;
+  /** How long a search outlasts its reason, so that a region that lags again and again is searched only once. */
+  readonly searchKeepMs: number;
   /** The most machines returned per region. The response says how many were left out. */
   readonly instancesMax: number;
   /** How long an unreachable region's last known machines are kept. This is longer than most outages of a link. */
@@ -35,6 +43,10 @@ export const defaultRouterConfig: RouterConfig = {
   clockSkewMaxMs: 60_000,
   candidatesMax: 256,
   probesMax: 3,
+  searchedRegionsMax: 8,
+  searchedAppsMax: 20_000,
+  searchesPerSecond: 2000,
+  searchKeepMs: 120_000,
   instancesMax: 1_000,
   silentKeepMs: 600_000,
   endpointRules: defaultEndpointRules,
@@ -47,6 +59,10 @@ export const testRouterConfig: RouterConfig = {
   clockSkewMaxMs: 500,
   candidatesMax: 2,
   probesMax: 1,
+  searchedRegionsMax: 1,
+  searchedAppsMax: 4,
+  searchesPerSecond: 8,
+  searchKeepMs: 1_000,
   instancesMax: 2,
   silentKeepMs: 1_000,
   endpointRules: defaultEndpointRules,

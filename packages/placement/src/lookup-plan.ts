@@ -45,6 +45,8 @@ export interface RouterView {
    * started in these regions unnoticed.
    */
   readonly unheard?: readonly string[];
+  /** The regions in which the router has found the app, although the index does not list it there. */
+  readonly foundIn?: (app: string) => readonly string[];
 }
 
 /** A planned request to one region, with what the router already knows about that region. */

@@ -3,7 +3,8 @@
  * app is absent. Where the router's map may be out of date, the plan also "probes" regions without a route. A lookup
  * has two rounds:
  *
- * 1. `asks` are sent in parallel, to the regions with a route and to those whose updates do not reach this router.
+ * 1. `asks` are sent in parallel, to the regions with a route, to those in which the router has found the app anyway,
+ *    and to those whose updates do not reach this router.
  * 2. `fallback` probes the other regions whose routes may be incomplete, if round 1 finds no healthy machine.
  *
  * For example, `shop` has a route to `iad`, and the heartbeat of `fra` is overdue: ask `iad`, and fall back to `fra`.
@@ -25,10 +26,12 @@ export function planResolve(
 ): Plan {
   checkRouterConfig(config);
   const wanted = options.regions === undefined ? undefined : new Set(options.regions);
-  const isWanted = ({ region }: Route | PlannedRequest): boolean => wanted === undefined || wanted.has(region);
+  const isWanted = (region: string): boolean => wanted === undefined || wanted.has(region);
   const routes = view.fib.lookup(app);
-  const listed = routes.filter(isWanted).map((route) => planRequest(view, route.region, route, now, config));
-  const probes = planProbes(view, routes, options, now, config).filter(isWanted);
+  const routeTo = (region: string): Route | undefined => routes.find((it) => it.region === region);
+  const withApp = new Set([...routes.map(({ region }) => region), ...(view.foundIn?.(app) ?? [])]);
+  const listed = [...withApp].filter(isWanted).map((it) => planRequest(view, it, routeTo(it), now, config));
+  const probes = planProbes(view, withApp, options, now, config).filter(({ region }) => isWanted(region));
   const { firstRound, secondRound } = chooseRounds(view, app, { listed, probes }, options, config);
 
   const hasFirstRound = firstRound.asks.length > 0; // An empty first round is replaced by the second round.
@@ -38,7 +41,7 @@ export function planResolve(
     regions: options.regions,
     asks: hasFirstRound ? firstRound.asks : secondRound.asks,
     fallback: hasFirstRound ? secondRound.asks : [],
-    ...describeOmittedRegions(view, { routes, wanted, firstRound, secondRound }),
+    ...describeOmittedRegions(view, { withApp, wanted, firstRound, secondRound }),
     complete: view.complete && view.regions.size > 0, // A map that knows no region cannot prove that an app is absent.
     requireLive: options.requireLive ?? false,
     maxAgeMs: options.maxAgeMs ?? Infinity,
@@ -70,17 +73,16 @@ function planRequest(
   };
 }
 
-/** Plans requests to the regions that have no route, but could still have the app. */
+/** Plans requests to the regions that are not known to have the app, but could still have it. */
 function planProbes(
   view: RouterView,
-  routes: readonly Route[],
+  withApp: ReadonlySet<string>,
   { wait }: ResolveOptions,
   now: Now,
   config: RouterConfig,
 ): PlannedRequest[] {
-  const routed = new Set(routes.map(({ region }) => region));
   return [...view.regions.keys()]
-    .filter((region) => !routed.has(region))
+    .filter((region) => !withApp.has(region))
     .map((region) => planRequest(view, region, undefined, now, config))
     .filter(({ region, grade }) => {
       const isMapUnreliable =
@@ -100,7 +102,7 @@ export function isMapMissingAppsOf({ fib, regions }: RouterView, region: string)
 }
 
 interface Candidates {
-  /** Requests to the regions for which the global index lists the app. */
+  /** Requests to the regions that are known to have the app, normally because the global index lists it there. */
   readonly listed: readonly PlannedRequest[];
   /** Requests to regions that might have the app although the index does not say so. */
   readonly probes: readonly PlannedRequest[];
@@ -199,7 +201,8 @@ function isNearer(a: ScoredRequest, b: ScoredRequest): boolean {
 }
 
 interface Lookup {
-  readonly routes: readonly Route[];
+  /** The regions that are known to have the app. */
+  readonly withApp: ReadonlySet<string>;
   /** The regions to which the client has limited the lookup, if it has. */
   readonly wanted: ReadonlySet<string> | undefined;
   readonly firstRound: Round;
@@ -212,18 +215,18 @@ interface Lookup {
  */
 function describeOmittedRegions(
   view: RouterView,
-  { routes, wanted, firstRound, secondRound }: Lookup,
+  { withApp, wanted, firstRound, secondRound }: Lookup,
 ): Pick<Plan, "unasked" | "unverified" | "missing"> {
   // If the index lists the app in a skipped region, the result can use the index entry in place of an answer.
   const answeredFromIndex = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
 
   // A probed region has no index entry, so if the probe is skipped, nothing is known about the region.
   const alwaysMissing = skippedProbesIn(firstRound.skipped);
-  if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, routes, wanted));
+  if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, withApp, wanted));
 
   // These regions matter only if the first round finds no healthy machine.
   const missingIfFallbackIsNeeded = skippedProbesIn(secondRound.skipped);
-  if (wanted === undefined) missingIfFallbackIsNeeded.push(...unpublishedRegions(view, routes));
+  if (wanted === undefined) missingIfFallbackIsNeeded.push(...unpublishedRegions(view, withApp));
 
   return { unasked: answeredFromIndex, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
 }
@@ -234,10 +237,13 @@ function skippedProbesIn(skipped: Round["skipped"]): Missing[] {
 }
 
 /** Returns the wanted regions that the router does not know, and the regions that have the app but are not wanted. */
-function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string>): Missing[] {
-  const routed = new Set(routes.map(({ region }) => region));
-  const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));
-  const outside = [...routed].filter((region) => !wanted.has(region));
+function unknownOrUnwantedRegions(
+  view: RouterView,
+  withApp: ReadonlySet<string>,
+  wanted: ReadonlySet<string>,
+): Missing[] {
+  const unknown = [...wanted].filter((region) => !view.regions.has(region) && !withApp.has(region));
+  const outside = [...withApp].filter((region) => !wanted.has(region));
   return [
     ...unknown.map((region) => ({ region, reason: UNKNOWN_REGION })),
     ...outside.map((region) => ({ region, reason: UNWANTED_REGION })),
@@ -245,8 +251,7 @@ function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wa
 }
 
 /** The regions that the router expects, but has never heard from. */
-function unpublishedRegions(view: RouterView, routes: readonly Route[]): Missing[] {
-  const routed = new Set(routes.map(({ region }) => region));
-  const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
+function unpublishedRegions(view: RouterView, withApp: ReadonlySet<string>): Missing[] {
+  const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !withApp.has(region));
   return unpublished.map((region) => ({ region, reason: "it has not published anything yet" }));
 }

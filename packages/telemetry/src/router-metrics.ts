@@ -68,6 +68,19 @@ export class RouterMetrics {
     });
   }
 
+  addSearchesGauge(appsByRegion: () => ReadonlyMap<string, number>): void {
+    new Gauge({
+      name: "patina_searched_apps",
+      help: "Subscribed apps that the router searches a region for, because the index may lack that region's apps.",
+      labelNames: ["region"],
+      registers: [this.#registry],
+      collect() {
+        this.reset();
+        for (const [region, apps] of appsByRegion()) this.set({ region }, apps);
+      },
+    });
+  }
+
   onResolved(result: string): void {
     this.#resolutions.add(result);
   }

@@ -32,13 +32,14 @@ interface Linked {
   readonly heartbeatWatch: HeartbeatWatch;
 }
 
-const CHECK_EVERY_MS = 250;
+export const CHECK_EVERY_MS = 250;
 
 export class RegionLinks {
   readonly #options: RegionLinksOptions;
   readonly #linked = new Map<string, Linked>();
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
+  readonly #checkListeners = new Set<() => void>();
   /** What the last `reconcile` knew about possible gaps in the index, as one string so that any change shows. */
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
@@ -81,6 +82,10 @@ export class RegionLinks {
     return this.#locations.get(this.#options.map().regions);
   }
 
+  routesOf(app: string): ReturnType<RouterView["fib"]["lookup"]> {
+    return this.#options.map().fib.lookup(app);
+  }
+
   all(): Map<string, RegionLink> {
     return new Map([...this.#linked].map(([region, { link }]) => [region, link]));
   }
@@ -95,6 +100,16 @@ export class RegionLinks {
     return (
       this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.getOrOpen(region) : undefined)
     );
+  }
+
+  /** Creates a further link to a region, which shares nothing with the one for lookups. The caller must close it. */
+  createLink(region: string): RegionLink {
+    return createRegionLink(region, this.columns, this.#options, this.#linked);
+  }
+
+  /** Calls the listener at the end of each `reconcile`. */
+  onChecked(listener: () => void): void {
+    this.#checkListeners.add(listener);
   }
 
   /** Adds a listener for apps that may have changed. It gets undefined when gaps in the index may have changed. */
@@ -135,6 +150,7 @@ export class RegionLinks {
     // Each app's regions are ordered by distance, so any change of the locations affects all apps.
     const haveLocationsChanged = this.#locations.update(index.regions);
     if (haveLocationsChanged) for (const { link } of this.#linked.values()) this.#invalidateApps(link);
+    for (const listener of this.#checkListeners) listener();
   }
 
   close(): void {
@@ -150,7 +166,7 @@ export class RegionLinks {
   }
 
   #openLink(region: string): Linked {
-    const link = createRegionLink(region, this.columns, this.#options, this.#linked);
+    const link = this.createLink(region);
     link.mirror.onChanged((app) => this.#notify(app));
     link.onStatusChange(() => this.#invalidateApps(link));
     const linked = { link, heartbeatWatch: new HeartbeatWatch(link, () => this.#invalidateApps(link)) };

@@ -25,6 +25,7 @@ import {
 } from "@patina/view";
 import { cachedReport, Lookup, type LookupOptions } from "./lookup.js";
 import type { RegionLinks } from "./region-links.js";
+import { RegionSearches } from "./region-searches.js";
 import { RegionalSubscriptions } from "./regional-subscriptions.js";
 
 interface RouterSourceOptions extends LookupOptions {
@@ -42,6 +43,7 @@ const UNASKED_AGAIN_MS = 1000;
 export class RouterSource implements ViewSource {
   readonly #options: RouterSourceOptions;
   readonly #subscriptions: RegionalSubscriptions;
+  readonly #searches: RegionSearches;
   readonly #listeners = new Set<(app: string) => void>();
   /** The apps without a healthy machine. Only they are affected when the fallback regions change. */
   readonly #unhealthyApps = new Set<string>();
@@ -51,6 +53,11 @@ export class RouterSource implements ViewSource {
   constructor(options: RouterSourceOptions) {
     this.#options = options;
     this.#subscriptions = new RegionalSubscriptions(options.links);
+    this.#searches = new RegionSearches({
+      ...options,
+      subscribed: this.#subscriptions,
+      onChanged: (app) => this.#invalidate([app]),
+    });
     options.links.onChanged((app) => {
       if (app === undefined) this.#onIndexFreshnessChanged();
     });
@@ -67,6 +74,7 @@ export class RouterSource implements ViewSource {
       // Repeat the existing subscriptions, so that the regions send the columns that are now needed.
       subscriptions.subscribeOnlyIn(app, subscriptions.regions(app));
     }
+    this.#searches.reconsider(app);
   }
 
   compose(app: string, need: DetailLevel): SnapshotData {
@@ -131,7 +139,8 @@ export class RouterSource implements ViewSource {
     const { features: turnedOff } = switches();
     const mayProbeUnlistedRegions = !turnedOff.includes("probe");
     const probeLimit = mayProbeUnlistedRegions ? {} : { probesMax: 0 };
-    const plan = planResolve(this.#index, app, options, clock.now(), { ...config, ...probeLimit, ...overrides });
+    const index = { ...this.#index, foundIn: (name: string) => this.#searches.foundIn(name) };
+    const plan = planResolve(index, app, options, clock.now(), { ...config, ...probeLimit, ...overrides });
     const mayUseCache = !turnedOff.includes("kept");
     return mayUseCache ? plan : { ...plan, keptMaxMs: 0 };
   }
@@ -145,7 +154,8 @@ export class RouterSource implements ViewSource {
     // If a subscribed app has spread to syd, subscribe to it in syd now, before a client asks.
     if (this.#subscriptions.has(app)) {
       const regions = this.#index.fib.lookup(app).map(({ region }) => region);
-      this.#subscriptions.subscribeOnlyIn(app, regions);
+      this.#subscriptions.subscribeOnlyIn(app, [...new Set([...regions, ...this.#searches.foundIn(app)])]);
+      this.#searches.reconsider(app);
     }
     // A change to `Api.shop` also affects DNS lookups of the related names `api.shop` and `shop`.
     this.#invalidate([app, ...relatedNames(app)]);
@@ -185,6 +195,14 @@ export class RouterSource implements ViewSource {
     });
   }
 
+  close(): void {
+    this.#searches.close();
+  }
+
+  get searchedApps(): RegionSearches["appCounts"] {
+    return this.#searches.appCounts;
+  }
+
   get machines(): number {
     return [...this.#options.links.all().values()].reduce((sum, { mirror }) => sum + mirror.machines, 0);
   }
@@ -206,8 +224,8 @@ export class RouterSource implements ViewSource {
   }
 
   /**
-   * A region with an overdue heartbeat is asked about every app. Weaker evidence, such as a lagging replica, affects
-   * only the unhealthy apps. In a large fleet, it changes too often to rebuild all apps.
+   * A region with an overdue heartbeat is asked about every app. Weaker evidence, such as a lagging replica, changes
+   * too often to rebuild all apps. It affects the unhealthy apps here, and `RegionSearches` covers the others.
    */
   #onIndexFreshnessChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();

@@ -38,6 +38,7 @@ export function startRouter(options: RouterOptions): Router {
   const close = (): void => {
     feed.close();
     view.close();
+    source.close();
     links.close();
   };
   return { links, source, view, resolver, feed, close };

@@ -50,6 +50,7 @@ export interface RegionAgent extends Served {
   staleSinceMs?: number | undefined;
   isUneven?: boolean;
   isWholeFleet?: boolean;
+  isUnwritable?: boolean;
   excluded?: readonly string[];
 }
 
@@ -66,6 +67,9 @@ export class SmallFleet {
   readonly #machines = new Map<string, readonly InstanceRow[]>();
   readonly #ownListeners = new Set<(region: string, app: string) => void>();
   isMapWhole = true;
+  routerConfig = defaultRouterConfig;
+  /** The regions whose changes do not reach the index. */
+  readonly unpublished = new Set<string>();
   workersCutOffSinceMs: number | undefined;
   /** `CALLER>AGENT`: connections that are refused. */
   readonly refused = new Set<string>();
@@ -96,6 +100,7 @@ export class SmallFleet {
           ...(agent.staleSinceMs === undefined ? {} : { stale_ms: clock.monotonicMs() - agent.staleSinceMs }),
           ...(agent.isUneven === true ? { uneven: true as const } : {}),
           ...(agent.isWholeFleet === true ? { whole_fleet: true as const } : {}),
+          ...(agent.isUnwritable === true ? { unwritable: true as const } : {}),
         }),
         apps: async () =>
           [...this.#machines.keys()].flatMap((key) =>
@@ -125,6 +130,7 @@ export class SmallFleet {
     else this.#machines.set(`${region}/${app}`, rows);
     for (const api of this.regions.get(region)?.apis ?? []) this.served.get(api)?.feed.changed(app);
     for (const listener of this.#ownListeners) listener(region, app);
+    if (this.unpublished.has(region)) return;
     const others = this.fib.lookup(app).filter((route) => route.region !== region);
     if (others.length + Math.sign(rows.length) === this.fib.lookup(app).length) return;
     this.fib.set(
@@ -142,7 +148,7 @@ export class SmallFleet {
   ): Router {
     const router = startRouter({
       clock: this.clock,
-      config: defaultRouterConfig,
+      config: this.routerConfig,
       linkConfig: { ...defaultLinkConfig, ...linkConfig },
       viewConfig: { ...defaultViewConfig, ...viewConfig },
       connect: this.#connect(`router-${this.routers.length + 1}`),

@@ -61,6 +61,16 @@ test("a router leaves a stale agent for a current one", async () => {
   expect(ageOf(worker, "web")).toBeLessThan(1000);
 });
 
+test.each([
+  { unwritable: 1, hasSwitched: true },
+  { unwritable: 2, hasSwitched: false },
+])("a router leaves an unwritable agent before it is stale, if it can: $unwritable of 2", async (it) => {
+  for (const agent of iad.slice(0, it.unwritable)) agent.isUnwritable = true;
+  await fleet.clock.run(1500);
+  expect(must(iad[1], "an agent").sent.some((line) => line.includes('"app":"web"'))).toBe(it.hasSwitched);
+  expect(worker.subscribeAndRead("web").placement.complete).toBe(true);
+});
+
 test("a router stays with one half of a region, although the halves name their agents in turn", async () => {
   makeStale(...iad);
   await fleet.clock.run(1000);

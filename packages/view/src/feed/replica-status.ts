@@ -5,7 +5,7 @@ import type { AgentStatus } from "../wire/messages.js";
 export function replicaStatus(
   replica: ReplicaState,
   nowMs: number,
-): Pick<AgentStatus, "behind" | "unreached" | "stale_ms" | "uneven" | "settling"> {
+): Pick<AgentStatus, "behind" | "unreached" | "stale_ms" | "uneven" | "unwritable" | "settling"> {
   const { staleSinceMs } = replica;
   return {
     ...(!replica.may("serve") && { behind: true }),
@@ -13,6 +13,7 @@ export function replicaStatus(
     // Subscribers would take 0 for a current replica.
     ...(staleSinceMs !== undefined && { stale_ms: Math.max(1, Math.ceil(nowMs - staleSinceMs)) }),
     ...(replica.is("uneven") && { uneven: true }),
+    ...(replica.is("unwritable") && { unwritable: true }),
     ...(!replica.may("replace-old-lists") && { settling: true }),
   };
 }

@@ -168,6 +168,11 @@ export class Link<Part> {
     return this.isTimingOut || isPrimaryStale || reportsLaggingMember;
   }
 
+  /** Whether the primary is responding and has caught up since it started, even if its data is stale now. */
+  get isServing(): boolean {
+    return this.#outages.current === undefined && this.#peers.primary?.isBehind === false;
+  }
+
   /** Whether the primary is responding, has current data, and is not cut off from other agents. */
   get isCurrent(): boolean {
     const primary = this.#peers.primary;

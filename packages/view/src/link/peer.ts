@@ -15,8 +15,8 @@ export interface PeerEvents<Part> {
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
-/** The `problemScore` of an agent that its cluster no longer lists: between a healthy agent (0) and a faulty one. */
-const UNLISTED_FLAWS = 0.5;
+/** The `problemScore` of an agent whose data is likely to become stale: between a healthy agent (0) and a faulty one. */
+const AT_RISK_FLAWS = 0.5;
 
 export class Peer<Part> {
   /** The address of the agent's API. */
@@ -50,6 +50,8 @@ export class Peer<Part> {
   isUneven = false;
   /** True if the agent has confirmed that its region is the whole fleet. */
   isWholeFleet = false;
+  /** True if the agent cannot store changes. It takes some seconds longer to find out that it has missed any. */
+  isUnwritable = false;
   /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;
   /** The agent's cluster no longer lists it. */
@@ -69,7 +71,7 @@ export class Peer<Part> {
   get problemScore(): number {
     const reportedProblems = this.unreached + (this.isStale ? 1 : 0);
     if (reportedProblems) return reportedProblems;
-    return this.isUnlisted ? UNLISTED_FLAWS : 0;
+    return this.isUnlisted || this.isUnwritable ? AT_RISK_FLAWS : 0;
   }
 
   /**
@@ -158,6 +160,7 @@ export class Peer<Part> {
     this.isStale = status.stale_ms !== undefined;
     this.isUneven = status.uneven === true;
     this.isWholeFleet = status.whole_fleet === true;
+    this.isUnwritable = status.unwritable === true;
     this.unreached = unreached;
     this.excluded = status.excluded ?? this.excluded;
     this.hasRollCall = status.witnessed === true;

@@ -124,6 +124,8 @@ interface WorkerStatus {
   readonly stale_ms?: number;
   /** Some agent of the region lags. If that agent publishes the region's apps, the routers' index may be outdated. */
   readonly uneven?: true;
+  /** The worker cannot store changes, so its replica is about to become stale. Agents up to 0.6.0 never send this. */
+  readonly unwritable?: true;
   /** The region was just restored, so subscribers should keep their lists of the old generation for now. */
   readonly settling?: true;
   /** The worker has confirmed with its peers that the fleet has no routers. Workers of 0.6.0 never send this. */

@@ -99,6 +99,20 @@ export const PLANTED_TIERS = [
     test: `${SUMMARY}/publishing/publisher-failover.test.ts`,
   },
   {
+    name: "an unfit agent keeps its place in its peers' election",
+    file: `${SUMMARY}/publishing/election.ts`,
+    from: "(isUnfit === true ? nodeId : [])",
+    to: "(isUnfit === true ? [] : nodeId.slice(0, 0))",
+    test: `${SUMMARY}/publishing/publisher-failover.test.ts`,
+  },
+  {
+    name: "an unfit publisher waits until its peers ask",
+    file: "packages/replication/src/freshness/freshness-monitor.ts",
+    from: "else if (wasUnfit !== isUnfit)",
+    to: "else if (wasUnfit !== isUnfit && stamp < 0)",
+    test: "packages/replication/src/freshness/freshness-monitor.test.ts",
+  },
+  {
     name: "an audit leaves ghosts alone",
     file: `${SUMMARY}/ghost-rows.ts`,
     from: "if (ownRows.has(app)) continue;",

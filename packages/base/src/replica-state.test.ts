@@ -58,7 +58,9 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "report-empty": (it) => it.synced,
   "call-absent": (it) => it.synced && !it.stale,
   "count-as-current": (it) => it.synced && !it.stale,
-  publish: (it) => it.synced && !it.stuck && (!it.full || !(it.lowerPeer || it.higherPeer)),
+  // In 0.5.0, these two were one rule. The election now decides whether an unfit agent has a replacement.
+  publish: (it) => it.synced,
+  "stand-for-election": (it) => it.synced && !it.stuck && !it.full,
   "overrule-index": (it) => !it.stale && !it.gaps,
   coordinate: (it) => it.synced && !it.minority,
   "attract-commands": (it) => it.synced && !it.minority && !it.stale && !it.full, // 0.5.0 has no such rule.
@@ -107,10 +109,9 @@ test("during a restore, both generations stay ready, but only the old one publis
 test("the questions of a lookup never go through the members, even during a fault", () => {
   const costly = (): boolean => expect.unreachable("the members were read");
   const faults = { isStuck: () => true, refusesWrites: () => true };
-  const members = { hasStream: costly, hasRespondingPeer: costly, hasLowestId: costly };
+  const members = { hasStream: costly, hasLowestId: costly };
   const replica = replicaStateOf({ ...CURRENT_REPLICA, ...faults, ...members });
-  for (const action of ACTIONS.filter((it) => it !== "be-ready" && it !== "publish"))
-    expect(() => replica.may(action)).not.toThrow();
+  for (const action of ACTIONS.filter((it) => it !== "be-ready")) expect(() => replica.may(action)).not.toThrow();
 });
 
 test.each([
@@ -118,7 +119,7 @@ test.each([
     "isAwaitingTurn",
     "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases act-on-probes",
   ],
-  ["isSettling", "list-apps report-empty publish coordinate sign back-up act-on-probes"],
+  ["isSettling", "list-apps report-empty publish stand-for-election coordinate sign back-up act-on-probes"],
   ["isAwaitingPeers", "accept-rows expire-leases"],
   ["isUnrepaired", "replace-old-lists"],
 ])("during a restore, %s forbids exactly: %s", (signal, forbidden) => {

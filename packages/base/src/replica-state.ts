@@ -4,7 +4,7 @@
  * condition. Callers name their action instead of combining signals, so that a new condition reaches all of them.
  */
 import type { NodeId } from "./ids.js";
-import { coordinatorOf, isUpFor, type MemberState } from "./liveness.js";
+import { coordinatorOf, type MemberState } from "./liveness.js";
 
 /** Each signal is a function, so that a lookup pays only for the few that its question depends on. */
 export interface ReplicaSignals {
@@ -27,7 +27,6 @@ export interface ReplicaSignals {
   /** The database holds every version that its rows depend on. */
   readonly isComplete: () => boolean;
   readonly hasStream: () => boolean;
-  readonly hasRespondingPeer: () => boolean;
   /** No responding member has a lower node id. */
   readonly hasLowestId: () => boolean;
   /** An operator has restored the cluster, and this agent serves the old data until its turn to restart. */
@@ -53,8 +52,6 @@ const CONDITIONS = {
   disconnected: (it) => it.isStuck() && !it.hasStream() && !it.hasLowestId(),
   minority: (it) => it.isInMinority(),
   unwritable: (it) => it.refusesWrites(),
-  /** It is unwritable, and another member can take over its work. */
-  replaceable: (it) => it.refusesWrites() && it.hasRespondingPeer(),
   incomplete: (it) => !it.isComplete(),
   "late-members": (it) => it.hasLateMembers(),
   uneven: (it) => it.isUneven(),
@@ -79,8 +76,10 @@ export const FORBIDDEN_WHILE = {
   "call-absent": ["behind", "stale"],
   /** Reuse responses, blame a peer for its late writes, and trust that the fleet has no routers. */
   "count-as-current": ["behind", "stale"],
-  /** Stand for election as the publisher. One that cannot receive or save changes would freeze the index. */
-  publish: ["behind", "stuck", "replaceable", "settling"],
+  /** Publish the region's apps, if only as a last resort. An agent without the region's data would withdraw them. */
+  publish: ["behind", "settling"],
+  /** Keep its place in the publishers' order. One that cannot receive or save changes would freeze the index. */
+  "stand-for-election": ["behind", "stuck", "unwritable", "settling"],
   /** As the publisher, overrule any index row that is newer than the replica. */
   "overrule-index": ["stale", "incomplete"],
   /** Do the work that a cluster needs only once, and speak for the whole region. */
@@ -184,7 +183,6 @@ export function signalsOf(sources: SignalSources): ReplicaSignals {
     refusesWrites: () => database.refusesWrites,
     isComplete: () => database.isComplete,
     hasStream: () => agent.reachable().length > 0,
-    hasRespondingPeer: () => agent.members().some(({ state }) => isUpFor("work", state)),
     hasLowestId: () => coordinatorOf(nodeId, agent.members()) === nodeId,
     isAwaitingTurn: () => turns?.isAwaitingTurn === true,
     isAwaitingPeers: () => turns?.isAwaitingPeers === true,
@@ -206,7 +204,6 @@ export const CURRENT_REPLICA: ReplicaSignals = {
   refusesWrites: () => false,
   isComplete: () => true,
   hasStream: () => false,
-  hasRespondingPeer: () => false,
   hasLowestId: () => true,
   isAwaitingTurn: () => false,
   isSettling: () => false,

@@ -269,6 +269,10 @@ export class AgentDriver {
     this.#steps.enqueue({ kind: "must-join", mustJoin });
   }
 
+  reportFitnessToPublish(isFit: () => boolean): void {
+    this.#agent.reportFitnessToPublish(isFit);
+  }
+
   members(): readonly Member[] {
     return this.#agent.members();
   }

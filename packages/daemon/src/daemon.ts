@@ -110,7 +110,7 @@ export class Daemon {
   }
 
   /** The members whose replication is lagging. The event `freshness` is emitted whenever this changes. */
-  get freshness(): Pick<AgentDriver["agent"]["freshness"], "late" | "stalled" | "stuck"> {
+  get freshness(): Pick<AgentDriver["agent"]["freshness"], "late" | "stalled" | "unfitToPublish"> {
     return this.#replication.turns.freshness;
   }
 
@@ -208,6 +208,11 @@ export class Daemon {
   /** Sets how `replica` learns how much of its cluster this agent reaches. */
   watchReach(signals: ReachSignals): void {
     this.#replication.reach = signals;
+  }
+
+  /** Tells the members whether this agent is fit to publish its region's apps, so that they elect another if not. */
+  reportFitnessToPublish(isFit: () => boolean): void {
+    this.#replication.reportFitnessToPublish(isFit);
   }
 
   /** Runs a query in a separate process, so that the query does not block the main thread. */

@@ -93,7 +93,7 @@ const GENERATORS: { readonly [Kind in Frame["kind"]]: fc.Arbitrary<Extract<Frame
     stamp: count,
     marks: few(mark),
     isStale: flag,
-    isStuck: flag,
+    isUnfitToPublish: flag,
     heads,
     lapses: fc.record({ leases, isPartial: flag }),
   }),

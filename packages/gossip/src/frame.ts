@@ -132,8 +132,8 @@ type LagFrame =
       readonly marks: readonly FreshnessMark[];
       /** The sender's replica may be missing changes. */
       readonly isStale: boolean;
-      /** The sender is unable to catch up, and the fault is probably on its own side. */
-      readonly isStuck: boolean;
+      /** The sender leaves publishing to other members, for example because its disk is full. */
+      readonly isUnfitToPublish: boolean;
       /** The latest versions of some origins from which the sender has just received changes. */
       readonly heads: Heads;
       readonly lapses: LapseReport;

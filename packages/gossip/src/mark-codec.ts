@@ -28,8 +28,8 @@ export const LAPSES_MAX = 48;
 // The bits of a `mark` frame's flags byte.
 /** The sender's whole replica may lack changes. */
 const STALE = 1;
-/** Replication has stalled, and the fault appears to be on the sender's side. */
-const STUCK = 2;
+/** The sender leaves publishing to other members. Agents up to 0.6.0 set this only while their replica is stuck. */
+const UNFIT = 2;
 /** The sender has just started, so it may not know all of its expired leases yet. */
 const PARTIAL = 4;
 /** Which leases have lapsed: one bit each for the Docker, file and Consul registrars, and one for all schedulers. */
@@ -61,10 +61,10 @@ export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter
   return writer;
 }
 
-function markFlags({ isStale, isStuck, lapses }: Extract<Frame, { kind: "mark" }>): number {
+function markFlags({ isStale, isUnfitToPublish, lapses }: Extract<Frame, { kind: "mark" }>): number {
   let flags = (lapses.leases & LEASES.mask) << LEASES.shift;
   if (isStale) flags |= STALE;
-  if (isStuck) flags |= STUCK;
+  if (isUnfitToPublish) flags |= UNFIT;
   if (lapses.isPartial) flags |= PARTIAL;
   return flags;
 }
@@ -80,7 +80,7 @@ export function readMarkFrame(kind: MarkFrame["kind"], reader: ByteReader): Mark
   const marks = Array.from({ length: reader.count(MARKS_MAX + 1) }, () => readMark(reader));
   const heads = readHeads(reader, MARKS_MAX);
   const lapses = { leases: (flags >> LEASES.shift) & LEASES.mask, isPartial: (flags & PARTIAL) !== 0 };
-  return { kind, stamp, isStale: (flags & STALE) !== 0, isStuck: (flags & STUCK) !== 0, lapses, marks, heads };
+  return { kind, stamp, isStale: (flags & STALE) !== 0, isUnfitToPublish: (flags & UNFIT) !== 0, lapses, marks, heads };
 }
 
 function readLapse(reader: ByteReader): ForwardedLapse {

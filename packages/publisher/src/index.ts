@@ -6,6 +6,7 @@
  */
 export { defaultSummaryConfig } from "./config.js";
 export type { PlacementClass } from "./rows.js";
+export { isFitToPublish } from "./publishing/election.js";
 export { Publisher } from "./publishing/publisher.js";
 export type {
   PublisherCounts,

@@ -225,6 +225,11 @@ export class Agent {
     return !this.#peers.isAnyUp && this.#components.streams.reachable().length === 0;
   }
 
+  /** Sets the source of the fitness that this agent reports to its peers, who see it in `freshness.unfitToPublish`. */
+  reportFitnessToPublish(isFit: () => boolean): void {
+    this.#components.freshnessMonitor.isUnfitToPublish = () => !isFit();
+  }
+
   // The remaining methods only report the state of the components.
 
   /** All other known members, including dead ones, sorted by node id. */

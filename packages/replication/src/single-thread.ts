@@ -68,6 +68,10 @@ export class SingleThread {
     return this.#agent.hasCaughtUpWith(node, untilMs);
   }
 
+  reportFitnessToPublish(isFit: () => boolean): void {
+    this.#agent.reportFitnessToPublish(isFit);
+  }
+
   get lapses(): Agent["lapses"] {
     return this.#agent.lapses;
   }

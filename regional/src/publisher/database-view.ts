@@ -39,6 +39,10 @@ export class DatabaseView implements RegionView {
     return this.#daemon.replica.may("publish");
   }
 
+  get isImpaired(): boolean {
+    return !this.#daemon.replica.may("stand-for-election");
+  }
+
   get isContested(): boolean {
     return this.#daemon.isContested;
   }
@@ -65,18 +69,19 @@ export class DatabaseView implements RegionView {
   }
 
   /**
-   * The region's members. Two kinds are reported as dead, so that the next agent takes over publishing:
-   *
-   * - A `stuck` member says itself that it is not receiving changes.
-   * - A `stalled` member's changes have not arrived here for a long time. This does not count while this agent's whole
-   *   replica is stale, because the fault may then be its own.
+   * The region's members. A member whose changes have not arrived here for a long time (`stalled`) is reported as dead,
+   * unless this agent's whole replica is stale, because the fault may then be its own.
    */
   members(): readonly RegionMember[] {
-    const { stalled, stuck } = this.#daemon.freshness;
-    const unfit = new Set([...stuck, ...(this.#daemon.replica.is("stale") ? [] : stalled)]);
-    return this.#daemon
-      .members()
-      .map(({ nodeId, state, meta }) => ({ nodeId, state: unfit.has(nodeId) ? "dead" : state, api: meta.api }));
+    const { freshness, replica } = this.#daemon;
+    const stalled = new Set(replica.is("stale") ? [] : freshness.stalled);
+    const unfit = new Set(freshness.unfitToPublish);
+    return this.#daemon.members().map(({ nodeId, state, meta }) => ({
+      nodeId,
+      state: stalled.has(nodeId) ? "dead" : state,
+      api: meta.api,
+      isUnfit: unfit.has(nodeId),
+    }));
   }
 
   apps(): readonly string[] {

@@ -68,6 +68,7 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
     freshness: FRESH,
     members: () => [],
     onEvent,
+    reportFitnessToPublish: () => undefined,
     watchFinding: () => undefined,
     confirmTime: () => undefined,
     log: { info: note("info"), warn: note("warn"), error: note("error") },

@@ -17,6 +17,7 @@ import { defaultEndpointRules } from "@patina/endpoints";
 import { signRequest, SigningClock } from "@patina/security";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import {
+  isFitToPublish,
   Publisher,
   type PublisherCounts,
   type PublisherEffect,
@@ -101,6 +102,7 @@ export class PublisherDriver {
 
   start(addressColumn = defaultEndpointRules.addressColumn): void {
     this.#registerHealthWarnings(addressColumn);
+    this.#daemon.reportFitnessToPublish(() => isFitToPublish(this.#regionReader));
     this.#daemon.onEvent((event) => this.#onAgentEvent(event));
     this.#dispatch({ kind: "start" });
     this.#examineChangedApps();

@@ -1,6 +1,7 @@
 /**
  * Decides, for `Publisher`, whether this agent should publish its region's apps to the routers. There is no vote: every
- * agent sorts the running members by rendezvous hash, and so computes the same order.
+ * agent sorts the running members by rendezvous hash, and so computes the same order. The agents that are unfit to
+ * publish come last, so one of them is first only if all are unfit.
  *
  * - The first agent publishes if it can reach half of the region's members (`voters`), or if the fleet has no routers.
  * - If there are routers, every other agent watches the publisher's heartbeats at a router, and so does a first agent
@@ -12,6 +13,17 @@ import type { PublisherConfig } from "./config.js";
 import type { PublisherFailover } from "./publisher-failover.js";
 import { seesHalf } from "./quorum.js";
 import type { RegionView } from "./region-view.js";
+
+/**
+ * An unfit agent checks the heartbeat at least as often as the agent at this place. If no reports get through, every
+ * stuck agent takes itself for the last, and in a large region none of them would check for minutes.
+ */
+const UNFIT_PLACE_MAX = 3;
+
+/** The one rule of fitness. An agent ranks itself by the result, and reports the result to its peers. */
+export function isFitToPublish({ mayPublish, isImpaired, definition }: RegionView): boolean {
+  return mayPublish && isImpaired !== true && definition !== undefined;
+}
 
 interface Situation {
   readonly isPublishing: boolean;
@@ -31,6 +43,7 @@ export class Election {
   readonly #failover: PublisherFailover;
   /** Whether the last decision chose this agent as the first in the order, rather than as a stand-in for another. */
   #wasFirst = false;
+  #wasFit = true;
 
   constructor(view: RegionView, config: PublisherConfig, failover: PublisherFailover) {
     this.#view = view;
@@ -39,10 +52,14 @@ export class Election {
   }
 
   decide({ isPublishing, hasRouters, appCount }: Situation, now: Now): Decision {
-    const runningNodes = this.#runningNodeIds();
-    // The key is hashed, and must never change: agents of different releases have to elect the same publisher.
-    const position = rendezvous("border", runningNodes).indexOf(this.#view.nodeId);
+    const isFit = isFitToPublish(this.#view);
+    // A stand-in that becomes unfit must let the heartbeat grow old, or no fit agent would have a reason to step in.
+    if (this.#wasFit && !isFit) this.#failover.reset();
+    this.#wasFit = isFit;
+    const runningNodes = this.#inOrder(isFit);
+    const position = runningNodes.indexOf(this.#view.nodeId);
     const isFirst = position === 0;
+    // Unfit members count towards the half, because reaching them shows just as well that this agent is not isolated.
     // In a region of two, a displaced agent alone would make up half. Its heartbeats list only itself, so they could
     // keep the routers from finding the healthy agents.
     const reachesHalf = this.#view.isContested !== true && seesHalf(this.#view.voters(), new Set(runningNodes));
@@ -53,11 +70,12 @@ export class Election {
     }
     // A new first agent must examine every app before it publishes, which is slow in a large region. To avoid a gap,
     // `standInUntilReplaced` keeps the previous publisher going as a stand-in until the new one has sent a heartbeat.
-    const wasOvertaken = isPublishing && this.#wasFirst && reachesHalf;
+    const wasOvertaken = isPublishing && isFit && this.#wasFirst && reachesHalf;
     const isLargeRegion = appCount >= this.#config.handOverFromApps;
     if (wasOvertaken && isLargeRegion) this.#failover.standInUntilReplaced();
     this.#wasFirst = false;
-    const isHeartbeatCheckDue = this.#failover.takeDueCheck(position, now);
+    const place = isFit ? position : Math.min(position, UNFIT_PLACE_MAX);
+    const isHeartbeatCheckDue = this.#failover.takeDueCheck(place, now);
     const isStandingIn = this.#failover.shouldStandIn;
     return { isElected: isStandingIn, isHeartbeatCheckDue };
   }
@@ -65,16 +83,21 @@ export class Election {
   /**
    * Whether this agent is among the first `keepersMax` in the order, which keep the list of apps ready so that they can
    * take over at once. Just after its start it has not heard from the others, so it assumes that all are running.
+   * An unfit agent keeps the list as if it were fit, because it regains its place as soon as it recovers.
    */
   isAmongFirst(): boolean {
     const { mayPublish, nodeId } = this.#view;
-    const expected = new Set([...this.#runningNodeIds(), ...(mayPublish ? [] : this.#view.voters())]);
-    return rendezvous("border", expected).indexOf(nodeId) < this.#config.keepersMax;
+    return this.#inOrder(true, mayPublish ? [] : this.#view.voters()).indexOf(nodeId) < this.#config.keepersMax;
   }
 
-  /** The node ids of this agent and of all running members. */
-  #runningNodeIds(): string[] {
+  /** The node ids of this agent, of all running members, and of those that are assumed to run. The fit come first. */
+  #inOrder(isSelfFit: boolean, assumedRunning: readonly string[] = []): string[] {
+    const self = this.#view.nodeId;
     const running = this.#view.members().filter(({ state }) => isUpFor("presence", state));
-    return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
+    const unfit = new Set(running.flatMap(({ nodeId, isUnfit }) => (isUnfit === true ? nodeId : [])));
+    if (!isSelfFit) unfit.add(self);
+    // The key is hashed, and must never change: agents of different releases have to elect the same publisher.
+    const order = rendezvous("border", new Set([self, ...running.map(({ nodeId }) => nodeId), ...assumedRunning]));
+    return [...order.filter((node) => !unfit.has(node)), ...order.filter((node) => unfit.has(node))];
   }
 }

@@ -10,7 +10,9 @@ import type { RegionView } from "./region-view.js";
 /** `summary` is the region's list of apps. At most `apisMax` URLs are listed, beginning with this agent's. */
 export function heartbeatOf(view: RegionView, summary: Summary, apisMax: number): Heartbeat {
   const alive = view.members().filter(({ state }) => isUpFor("work", state));
-  const agentUrls = [view.api, ...alive.map(({ api }) => api)];
+  // An unfit member may still be the only one that a router reaches, but must not take a fit member's place in the list.
+  const fitFirst = alive.toSorted((a, b) => Number(a.isUnfit === true) - Number(b.isUnfit === true));
+  const agentUrls = [view.api, ...fitFirst.map(({ api }) => api)];
   const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, apisMax);
   const latestWrite = view.latestRegionTimestamp();
   // A region may publish only so many apps. Count the rest too, so that the router can tell that it lacks some.

@@ -29,7 +29,10 @@ class Host {
   readonly beats: number[] = [];
   /** Rows sent to the index. */
   readonly sent: SummaryRow[] = [];
+  readonly view: RegionView;
   onBeat: () => void = () => undefined;
+  /** The agents that the last heartbeat named. */
+  apis: readonly string[] = [];
   looks = 0;
   wakes = 0;
   readonly #publisher: Publisher;
@@ -37,12 +40,15 @@ class Host {
 
   constructor(
     node: string,
-    states: Readonly<Record<string, RegionMember["state"]>>,
+    states: Readonly<Record<string, RegionMember["state"] | "unfit">>,
     overrides: Partial<RegionView> = {},
   ) {
     const others = [FIRST, SECOND, THIRD].filter((other) => other !== node);
     const members = (): RegionMember[] =>
-      others.map((nodeId) => ({ nodeId, state: states[nodeId] ?? "alive", api: apiOf(nodeId) }));
+      others.map((nodeId) => {
+        const state = states[nodeId] ?? "alive";
+        return { nodeId, api: apiOf(nodeId), ...(state === "unfit" ? { state: "alive", isUnfit: true } : { state }) };
+      });
     const view: RegionView = {
       nodeId: node,
       api: apiOf(node),
@@ -60,6 +66,7 @@ class Host {
       hasGaps: () => false,
       ...overrides,
     };
+    this.view = view;
     this.#publisher = new Publisher({ view, generation: 1, globals: 1, config });
     this.#step({ kind: "start" });
   }
@@ -111,6 +118,7 @@ class Host {
     }
     if (effect.kind === "heartbeat") {
       this.beats.push(nowMs);
+      this.apis = effect.beat.apis;
       this.onBeat();
     }
     if (effect.kind === "send") {
@@ -278,4 +286,60 @@ test("in a large region the publisher goes on until the agent that has returned 
   standing = { ageMs: 0, by: apiOf(FIRST) };
   second.runUntil(2 * LONG_MS);
   expect([second.isPublishing, (second.beats.at(-1) ?? 0) <= LONG_MS + 2 * config.heartbeatMs]).toEqual([false, true]);
+});
+
+test.each([
+  { unfit: [FIRST], publisher: SECOND },
+  { unfit: [SECOND, THIRD], publisher: FIRST },
+  { unfit: [FIRST, SECOND], publisher: THIRD },
+  { unfit: [FIRST, SECOND, THIRD], publisher: FIRST },
+])("exactly one agent publishes at once while $unfit are unfit", ({ unfit, publisher }) => {
+  const states = Object.fromEntries(unfit.map((node) => [node, "unfit"] as const));
+  const publishing = [FIRST, SECOND, THIRD].filter((node) => {
+    nowMs = 0;
+    const host = new Host(node, states, { isImpaired: unfit.includes(node) });
+    host.runUntil(2 * config.roleMs);
+    return host.isPublishing;
+  });
+  expect(publishing).toEqual([publisher]);
+});
+
+test("a heartbeat still names the unfit agents, but after the fit ones", () => {
+  const second = new Host(SECOND, { [FIRST]: "unfit" });
+  second.runUntil(2 * config.roleMs);
+  expect(second.apis).toEqual([SECOND, THIRD, FIRST].map(apiOf));
+});
+
+test("an agent without its region's data does not publish even as a last resort", () => {
+  standing = undefined;
+  const first = new Host(FIRST, { [SECOND]: "unfit", [THIRD]: "unfit" }, { mayPublish: false });
+  first.runUntil(LONG_MS);
+  expect(first.beats).toEqual([]);
+});
+
+test("an impaired agent steps in if the agents that it takes for fit do not publish, and returns to its place", () => {
+  const first = new Host(FIRST, {}, { isImpaired: true });
+  standing = { ageMs: 0, by: apiOf(SECOND) };
+  first.runUntil(LONG_MS);
+  expect(first.beats).toEqual([]);
+  standing = { ageMs: LONG_MS, by: apiOf(SECOND) };
+  first.runUntil(2 * LONG_MS);
+  expect(first.isPublishing).toBe(true);
+  standing = { ageMs: 0, by: apiOf(SECOND) };
+  first.runUntil(3 * LONG_MS);
+  expect(first.isPublishing).toBe(false);
+  Object.assign(first.view, { isImpaired: false });
+  first.runUntil(nowMs + 2 * config.roleMs);
+  expect(first.isPublishing).toBe(true);
+});
+
+test("a stand-in that becomes impaired stops, so that a fit agent finds the heartbeat old", () => {
+  const second = new Host(SECOND, {});
+  standing = undefined;
+  second.onBeat = () => (standing = { ageMs: 0, by: apiOf(SECOND) });
+  second.runUntil(LONG_MS);
+  expect(second.isPublishing).toBe(true);
+  Object.assign(second.view, { isImpaired: true });
+  second.runUntil(nowMs + 2 * config.heartbeatMs);
+  expect(second.isPublishing).toBe(false);
 });

@@ -10,14 +10,18 @@ export interface RegionMember {
   readonly state: MemberState;
   /** The URL of its HTTP API. */
   readonly api: string;
+  /** The member reports that `isFitToPublish` is false for it. */
+  readonly isUnfit?: boolean;
 }
 
 /** All values are current and consistent with each other. */
 export interface RegionView {
   readonly nodeId: string;
   readonly api: string;
-  /** Whether this agent's replica is fit to publish from. */
+  /** Whether this agent's replica has the region's data, without which the agent never publishes. */
   readonly mayPublish: boolean;
+  /** Whether the replica cannot keep up with its region, so that this agent should publish only as a last resort. */
+  readonly isImpaired?: boolean;
   /** Whether the members accept a later process with this node's id instead, such as a clone of its host. */
   readonly isContested?: boolean;
   /** Users define in SQL which rows make up an app. This is that definition's version, or undefined without one. */

@@ -6,7 +6,7 @@
 import type { Now } from "@patina/base";
 import type { PublisherConfig } from "./config.js";
 import type { EffectQueue } from "./effect-queue.js";
-import { Election } from "./election.js";
+import { Election, isFitToPublish } from "./election.js";
 import type { Outbox } from "./outbox.js";
 import type { PublisherFailover } from "./publisher-failover.js";
 import type { RegionView } from "./region-view.js";
@@ -68,11 +68,11 @@ export class RoleReview {
     const mayHaveToStandIn = failover.mayHaveToStandIn;
     this.#keepSummaryIf(isElected || mayHaveToStandIn || this.#election.isAmongFirst(), now);
 
-    if (!isEligible) {
-      // Poll, because the agent can become eligible without any event: the schema may arrive late, or an agent without
-      // peers may come to count as synced. The two polls reuse the intervals of other settings.
+    if (!isFitToPublish(view)) {
+      // Poll, because the agent can become fit without any event: the schema may arrive late, a disk may get room, or an
+      // agent without peers may come to count as synced. The two polls reuse the intervals of other settings.
       const { auditMs: schemaPollMs, roleMs: syncPollMs } = config;
-      effects.wakeAfter("role", mayPublish ? schemaPollMs : syncPollMs, now);
+      effects.wakeAfter("role", mayPublish && !schemaDefinesApps ? schemaPollMs : syncPollMs, now);
     }
     // Only a review checks the publisher's heartbeat, so schedule a review for the next check.
     effects.wakeAt("role", failover.nextCheckMs, now);

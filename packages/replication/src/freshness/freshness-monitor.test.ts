@@ -45,13 +45,37 @@ test("a member whose changes reach nobody is late, and then stalled, and the oth
 });
 
 test("a copy that cannot apply what another member holds is stale, although only one member writes", () => {
-  const { database } = must(net.hosts.get(address(1)), "a host");
+  const { agent, database } = must(net.hosts.get(address(1)), "a host");
+  agent.reportFitnessToPublish(() => !agent.freshness.isStuck);
   const [apply, beganMs] = [database.apply.bind(database), net.nowMs];
   database.apply = (_changes, _empties, dependencies) => apply([], [], dependencies);
   writeFor(5, 3);
   expect(freshnessAt(1).staleSinceMs).toBeLessThanOrEqual(beganMs);
   writeFor(25, 3);
-  expect([freshnessAt(1).isStuck, freshnessAt(2)]).toEqual([true, { ...FRESH, stuck: [idOf(1)], isUneven: true }]);
+  expect(freshnessAt(1).isStuck).toBe(true);
+  expect(freshnessAt(2)).toEqual({ ...FRESH, unfitToPublish: [idOf(1)], isUneven: true });
+});
+
+test("every peer learns of a member's fitness to publish within a round, even if it asks that member more rarely", () => {
+  net = new Net();
+  net.config = { ...defaultAgentConfig, marksPerRound: 1 };
+  const peers = [2, 3, 4, 5, 6];
+  for (const n of [1, ...peers]) net.add(n);
+  net.run(20_000);
+  for (const isFit of [false, true]) {
+    must(net.hosts.get(address(1)), "a host").agent.reportFitnessToPublish(() => isFit);
+    net.run(defaultAgentConfig.markEveryMs + 100);
+    expect(peers.map(freshnessAt)).toEqual(peers.map(() => ({ ...FRESH, unfitToPublish: isFit ? [] : [idOf(1)] })));
+  }
+});
+
+test("a report of being unfit ends with the stream over which the member could withdraw it", () => {
+  must(net.hosts.get(address(3)), "a host").agent.reportFitnessToPublish(() => false);
+  net.run(2000);
+  net.isCut = (from, to) => [from, to].sort().join() === [address(2), address(3)].join();
+  net.closeCut();
+  net.run(2000);
+  expect([1, 2].map((n) => freshnessAt(n).unfitToPublish)).toEqual([[idOf(3)], []]);
 });
 
 test("a lapse ends only when the changes before its end have arrived, and not by a partial report", () => {

@@ -41,10 +41,14 @@ export class FreshnessMonitor {
   readonly lapses = new Lapses();
   /** The factor by which an overloaded host lengthens both its rounds and its timeouts. */
   slowdown = 1;
+  /** Whether this agent leaves publishing to other members. The responses carry that news to them. */
+  isUnfitToPublish: () => boolean = () => false;
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
   readonly #reportedLate = new ReportedLateMembers();
   readonly #lagReports = new LagReports();
+  /** The latest response to each peer that this agent is connected to. */
+  readonly #lastResponses = new Map<NodeId, { readonly stamp: number; readonly isUnfitToPublish: boolean }>();
   #freshness: Freshness = FRESH;
   #lastRoundMs = 0;
   #pauseEndedMs = -Infinity;
@@ -92,7 +96,8 @@ export class FreshnessMonitor {
     return { kind: "wake", afterMs: this.#roundLengthMs, timer: { kind: "marks" } };
   }
 
-  onRound({ monotonicMs: nowMs }: Now): Effect[] {
+  onRound(now: Now): Effect[] {
+    const nowMs = now.monotonicMs;
     const dueMs = this.#lastRoundMs + this.#roundLengthMs;
     // A round that runs this late shows that the whole process was paused.
     const wasPaused = nowMs - dueMs >= LATE_AFTER_ROUNDS * this.#roundLengthMs;
@@ -112,7 +117,7 @@ export class FreshnessMonitor {
     const events = this.#evaluate("all", nowMs);
     // A stale replica may also be far behind the members that it has not measured yet.
     if (this.freshness.staleSinceMs === undefined) this.#members.advanceAssumedWatermark(nowMs, this.#roundLengthMs);
-    return [...requests, ...events, this.#scheduleRound()];
+    return [...requests, ...this.#correctResponses(now), ...events, this.#scheduleRound()];
   }
 
   /** A paused process has received nothing, so the proofs count as due from `pausedSinceMs`. */
@@ -159,12 +164,27 @@ export class FreshnessMonitor {
     const heads = new Map(recentWriters.map((origin) => [origin, latestVersion(database, origin)]));
 
     const isStale = this.freshness.staleSinceMs !== undefined;
-    const ownHealth = { isStale, isStuck: this.freshness.isStuck, lapses: this.lapses.own };
+    const isUnfitToPublish = this.isUnfitToPublish();
+    this.#lastResponses.set(to, { stamp, isUnfitToPublish });
+    const ownHealth = { isStale, isUnfitToPublish, lapses: this.lapses.own };
     // In a large cluster, the peer does not ask every member, so forward the others' lease expiries.
     const forwarded = delivery.isLargeCluster ? this.lapses.toForward(to, now.monotonicMs) : [];
     const effects = streams.send(to, "control", encodeFrame({ kind: "mark", stamp, ...ownHealth, marks, heads }));
     if (forwarded.length === 0) return effects;
     return [...effects, ...streams.send(to, "control", encodeFrame({ kind: "lapses", stamp, lapses: forwarded }))];
+  }
+
+  /**
+   * Responds again to the peers whose last response is wrong about this agent's fitness to publish. In a region of 40,
+   * the next publisher would otherwise take up to five rounds to ask.
+   */
+  #correctResponses(now: Now): Effect[] {
+    const isUnfit = this.isUnfitToPublish();
+    return [...this.#lastResponses].flatMap(([peer, { stamp, isUnfitToPublish: wasUnfit }]) => {
+      if (!this.#agent.streams.isReachable(peer)) this.#lastResponses.delete(peer);
+      else if (wasUnfit !== isUnfit) return this.answer(peer, { kind: "mark-want", stamp, nodes: [] }, now);
+      return [];
+    });
   }
 
   /** Returns marks for this member, for the members that the peer has asked about, and for the late members. */
@@ -205,7 +225,8 @@ export class FreshnessMonitor {
     const sender = this.#members.watermarks.get(from);
     if (sender === undefined) return [];
     sender.isStale = frame.isStale;
-    sender.isStuck = frame.isStuck;
+    const hasFitnessChanged = sender.isUnfitToPublish !== frame.isUnfitToPublish;
+    sender.isUnfitToPublish = frame.isUnfitToPublish;
     const [senderMark] = marks;
     if (senderMark !== undefined)
       this.lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);
@@ -221,9 +242,9 @@ export class FreshnessMonitor {
         this.#members.ensureWatermark(node).noteDue(askedMs, nowMs);
     }
 
-    // A recovery should show at once, rather than in the next round.
+    // A recovery or a change of publisher should show at once, rather than in the next round.
     const concernsLateMember = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
-    return concernsLateMember ? this.#evaluate("already-late", nowMs) : [];
+    return concernsLateMember || hasFitnessChanged ? this.#evaluate("already-late", nowMs) : [];
   }
 
   /** This agent measures a reportedly late member itself if it can, and otherwise believes the reporter. */
@@ -278,9 +299,12 @@ export class FreshnessMonitor {
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
     // The `+ 1` counts this agent itself.
     const verdict = verdictOf(late, { members: otherMembers.length + 1, weight: this.#membersPerLatePeer() });
-    const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
+    // A member without a stream could not withdraw its report, and the region would end up with two publishers.
+    const unfitToPublish = [...directPeers].filter(
+      (node) => watermarks.get(node)?.isUnfitToPublish === true && this.#agent.streams.isReachable(node),
+    );
     const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
-    return this.#publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
+    return this.#publish({ ...verdict, unfitToPublish, isUneven: isAnyoneBehind });
   }
 
   /** In a small cluster, each late peer stands only for itself. In a sample of 20 out of 100, it stands for 5 × 2. */

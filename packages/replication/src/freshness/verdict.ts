@@ -25,8 +25,8 @@ export interface Freshness {
   readonly stalled: readonly NodeId[];
   /** Whether this replica is unable to catch up, probably through a fault on its own side. */
   readonly isStuck: boolean;
-  /** The other members that report being stuck. */
-  readonly stuck: readonly NodeId[];
+  /** The other members that report being unfit to publish their region's apps. */
+  readonly unfitToPublish: readonly NodeId[];
   /** Whether any member is late here, or reports a stale replica. The global index may then lack some apps. */
   readonly isUneven: boolean;
 }
@@ -36,7 +36,7 @@ export const FRESH: Freshness = {
   late: new Map(),
   stalled: [],
   isStuck: false,
-  stuck: [],
+  unfitToPublish: [],
   isUneven: false,
 };
 
@@ -75,7 +75,7 @@ interface MemberCounts {
 export function verdictOf(
   lateMembers: readonly LateMember[],
   counts: MemberCounts,
-): Omit<Freshness, "stuck" | "isUneven"> {
+): Omit<Freshness, "unfitToPublish" | "isUneven"> {
   // If so many members are late that this agent may be cut off, every late member makes the replica stale. Otherwise
   // only those count whose missing writes this agent could have fetched from a third member, or missed in a pause.
   const isOwnFault = (member: LateMember): boolean => member.isOffered || member.wasMissedInPause === true;
@@ -83,7 +83,7 @@ export function verdictOf(
   const isStale = causesOfStaleness.length > 0;
   const stalled = lateMembers.filter((member) => member.isStalled && isStallReported(member, isStale));
   // This agent is probably at fault if a stalled member's writes did reach a third member, or if most members are
-  // running and yet stalled. Stopped members do not count, so that the last running agent keeps publishing.
+  // running and yet stalled. Stopped members do not count, so that the last running agent stays fit to publish.
   const isStuck =
     stalled.some(({ isOffered, kind }) => isOffered && kind !== "owing") || isRunningMajority(stalled, counts);
   return {
@@ -147,6 +147,6 @@ export function isSignificantChange(before: Freshness, after: Freshness): boolea
     before.isStuck !== after.isStuck ||
     before.isUneven !== after.isUneven ||
     before.stalled.join() !== after.stalled.join() ||
-    before.stuck.join() !== after.stuck.join()
+    before.unfitToPublish.join() !== after.unfitToPublish.join()
   );
 }

@@ -48,8 +48,8 @@ export class Watermark {
 
   /** Whether the member last reported that its own replica is out of date. Only callers use this field. */
   isStale = false;
-  /** Whether the member last reported that it is unable to catch up. Only callers use this field. */
-  isStuck = false;
+  /** Whether the member last reported that it is unfit to publish. Only callers use this field. */
+  isUnfitToPublish = false;
   /** Whether the member's process has exited. Callers set this field while the member's host refuses connections. */
   hasEnded: boolean | undefined;
   /** Stands in for `currentAtMs` until the first proof. */

@@ -215,7 +215,7 @@ export class Crowd {
       const marks = history.held
         .originsOf(to.member.nodeId)
         .map((origin) => ({ origin, head: history.held.get(origin)?.head ?? 0, ageMs: 0 }));
-      const own = { isStale: false, isStuck: false, lapses: { leases: 0, isPartial: false } };
+      const own = { isStale: false, isUnfitToPublish: false, lapses: { leases: 0, isPartial: false } };
       to.send({ kind: "mark", stamp: frame.stamp, ...own, marks, heads: new Map() });
     } else if (frame.kind === "holdings-want") {
       to.send({ kind: "holdings", holdings: history.held.all(), ...flags });

@@ -3,7 +3,7 @@
  */
 import { CURRENT_REPLICA, type Hlc, HlcClock, replicaStateOf } from "@patina/base";
 import type { PlacementClass } from "@patina/placement";
-import { Publisher, type RegionMember, type RegionView, testPublisherConfig } from "@patina/publisher";
+import { isFitToPublish, Publisher, type RegionMember, type RegionView, testPublisherConfig } from "@patina/publisher";
 import { type AppReply, type Clock, Feed, type RegionPart, replicaStatus, type View } from "@patina/view";
 import { Detail } from "./detail.js";
 
@@ -48,7 +48,8 @@ export class RegionAgent implements RegionView {
   /** Numbers the agent's databases, since each has its own origin. */
   #databases = 0;
   #states = "";
-  /** The model has no reports of being stuck, by which peers take over, so an agent with a full disk keeps publishing. */
+  /** The peers that last reported being unfit to publish. */
+  readonly #unfitPeers = new Set<number>();
   readonly replica = replicaStateOf({
     ...CURRENT_REPLICA,
     hasSynced: () => this.hasSynced,
@@ -70,6 +71,10 @@ export class RegionAgent implements RegionView {
 
   get mayPublish(): boolean {
     return this.replica.may("publish");
+  }
+
+  get isImpaired(): boolean {
+    return !this.replica.may("stand-for-election");
   }
 
   get origin(): string {
@@ -167,14 +172,16 @@ export class RegionAgent implements RegionView {
     this.changed(undefined);
   }
 
-  heard(peer: number): void {
-    this.#heardMs.set(peer, this.#options.nowMs());
+  heard(peer: RegionAgent): void {
+    this.#heardMs.set(peer.index, this.#options.nowMs());
+    if (isFitToPublish(peer)) this.#unfitPeers.delete(peer.index);
+    else this.#unfitPeers.add(peer.index);
   }
 
   /** True if a member's state, or this agent's, has changed since the last call. A real agent gets an event then. */
   hasRegionChanged(): boolean {
     const before = this.#states;
-    this.#states = JSON.stringify([this.hasSynced, this.members()]);
+    this.#states = JSON.stringify([this.hasSynced, this.isImpaired, this.members()]);
     return this.#states !== before;
   }
 
@@ -195,7 +202,7 @@ export class RegionAgent implements RegionView {
       if (heardMs === undefined) return [];
       const silentMs = nowMs() - heardMs;
       const state = silentMs < SUSPECT_AFTER_MS ? "alive" : silentMs < DEAD_AFTER_MS ? "suspect" : "dead";
-      return [{ nodeId: `${region}-${peer}`, state, api: apiOf(region, peer) }];
+      return [{ nodeId: `${region}-${peer}`, state, api: apiOf(region, peer), isUnfit: this.#unfitPeers.has(peer) }];
     });
   }
 

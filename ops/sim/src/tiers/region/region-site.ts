@@ -216,7 +216,7 @@ export class RegionSite {
     const { network, rng } = this.#world;
     for (const agent of this.up) {
       const peers = this.up.filter((peer) => peer !== agent && network.isOpen(this.site(agent), this.site(peer)));
-      for (const peer of peers) agent.heard(peer.index);
+      for (const peer of peers) agent.heard(peer);
       const peer = rng.pick(peers);
       if (peer !== undefined && agent.lagMs === 0) {
         if (!agent.detail.holdsAs(peer.detail)) this.#take(agent, [...peer.detail.entries()]);

@@ -10,6 +10,20 @@ const TRAFFIC = "ops/e2e/src/placement/traffic.network.proof.test.ts";
 
 export const PLANTED_VIEW = [
   {
+    name: "local apps: a lookup without a region fails over",
+    file: "packages/placement/src/caller-scope.ts",
+    from: 'regions === undefined || regions === "first"',
+    to: 'regions === "first"',
+    test: "packages/placement/src/caller-scope.test.ts",
+  },
+  {
+    name: "local apps: another region's machine keeps a region from failing open",
+    file: "packages/endpoints/src/judge.ts",
+    from: "keptForTheirRegion(machines, regions, isLocal)",
+    to: "keptForTheirRegion(machines, regions, false)",
+    test: "packages/placement/src/caller-scope.test.ts",
+  },
+  {
     name: "dns: an outdated worker answers as fast as a current one",
     file: "packages/features/src/dns/dns-server.ts",
     from: "DELAY_MS = 100;",

@@ -208,6 +208,16 @@ test("workers", async () => {
   await worker.call(API.removeWorker, second);
 });
 
+test("local apps", async () => {
+  for (const at of [worker, router]) {
+    await at.call(API.changeLocalApps, { body: { add: ["web"] } });
+    await at.call(API.getLocalApps);
+    for (const route of [API.getPlacement, API.getEndpoints, API.getShares])
+      expect(await at.call(route, { ...web, query: { near: "iad" } })).toMatchObject({ local: true });
+    await at.call(API.changeLocalApps, { body: { remove: ["web"] } });
+  }
+});
+
 test("operations that need another agent, or something that this fleet lacks, refuse with a problem document", async () => {
   const path = { table: "machines", bucket: 1, id: "none", region: "iad" };
   for (const route of [API.getBucket, API.introduceRouters, API.reportDoubts])

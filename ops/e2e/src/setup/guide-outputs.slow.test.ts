@@ -65,8 +65,10 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
   testPage("use/lookups", async (page) => {
     await page.read("curl");
     await page.read("patina apps resolve");
-    await page.watch("curl -sN");
+    for (const _kind of ["all regions", "one region"]) await page.watch("curl -sN");
     await page.read("dig");
+    await page.run("patina apps local add");
+    await outputOf(fleet.patina("apps", "local", "remove", "db", "*-cache"));
   });
 
   testPage("use/deploy#How traffic is split between regions", async (page) => {

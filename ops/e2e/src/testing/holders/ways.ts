@@ -104,6 +104,7 @@ function bodiesAt(target: Target, region: string): Readonly<Record<string, unkno
     discardQuarantined: { origin: id.repeat(3), version: 1 },
     repairBucket: { table, bucket: 1 },
     setAutoRemove: { after_seconds: null },
+    changeLocalApps: { remove: ["none"] },
     renewRegistrar: {},
     stepMove: { kind: "take", id: ROW_ID },
     stepStoreMove: { step: "check", store: "file:///none" },

@@ -255,7 +255,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "Apps without a healthy machine in any region: {{ $value }}."
+          summary: "Apps without a healthy machine in any region, or in a region where they are local: {{ $value }}."
           description: >-
             The machines of these apps are drained, unreachable or failing their health checks. Run `patina status` to
             see the affected apps, the cause and a suggested fix.
@@ -269,9 +269,9 @@ groups:
         annotations:
           summary: "Apps whose machines in one region are all failing their health checks: {{ $value }}."
           description: >-
-            Requests for these apps are going to other regions, or failing. `patina status` lists the apps, and
-            `patina apps explain APP` shows their health checks. If all the checks failed at once, look for a shared
-            dependency, such as a database.
+            Requests for these apps are failing, unless the app is not local and another region serves it.
+            `patina status` lists the apps, and `patina apps explain APP` shows their health checks. If all the checks
+            failed at once, look for a shared dependency, such as a database.
 
       # A new machine fails until its first check succeeds, so this alert waits for longer than a usual deploy takes.
       - alert: PatinaAppMostlyFails

@@ -4,12 +4,14 @@ import type { FindingName } from "@patina/health";
 // prettier-ignore
 export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, string>>>> = {
   "Apps and their machines": {
-    "down-apps": "Some apps should be running, but have no healthy machine in any region.",
+    "down-apps": "Some apps should be running, but have no healthy machine in any region, or in a region where they are local.",
     "degraded-apps": "Some apps have no healthy machine in one region, and another region is serving them.",
     "hurt-apps": "Some apps have no healthy machine in a region, and no router can say whether they run elsewhere.",
     "failing-apps": "For 15 seconds, an app has had failing machines and no healthy machine in a region.",
     "mostly-failing-apps": "Some apps are failing on half or more of their machines in a region.",
     "emptied-apps": "Some apps have lost their last endpoint in the past 15 minutes, for example through a deploy or a `DELETE`. Detecting this needs the history of machine changes.",
+    "missing-local-apps": "A cluster lacks a pattern of local apps that another cluster has had for 30 seconds.",
+    "ignored-local-apps": "Some cluster has a local app, and an agent runs 0.6.0 or earlier, which ignores the rule.",
     "uncounted-apps": "A region has not finished checking the health of all its apps.",
     "silent-registrar": "A registrar has written rows, but is not renewing its lease on them.",
     "expired-lease": "Your scheduler's lease has expired, and still covers some rows.",
@@ -35,7 +37,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "renamed-worker": "A worker was renamed, and some machines still have its previous name.",
   },
   "Regions and routers": {
-    "lost-region": "The routers cannot reach a region and are sending its traffic elsewhere, or none of the region's agents responds.",
+    "lost-region": "The routers cannot reach a region and are sending its traffic elsewhere where possible, or none of the region's agents responds.",
     "silent-region": "The routers have received no heartbeat from a region for 15 seconds.",
     "unstarted-region": "The routers are configured to trust a region that has never reported to them.",
     "divided-region": "Some of a region's agents are running separately from the rest.",

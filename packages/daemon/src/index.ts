@@ -24,4 +24,4 @@ export { revokedDigest } from "./access/revoked-hosts.js";
 export { PATINA } from "./events/event-record.js";
 export { learnRevokedHosts } from "./events/learned-revocations.js";
 export { recordOutages } from "./events/outage-recorder.js";
-export { addLocalAppsRoutes, changeLocalApps, onLocalAppsChanged } from "./local-apps.js";
+export { addLocalAppsRoutes, changeLocalApps, localAppsWithChanges, onLocalAppsChanged } from "./local-apps.js";

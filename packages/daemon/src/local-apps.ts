@@ -10,6 +10,9 @@ import { LOCAL_PATTERNS_MAX, LocalApps, WHOLE_REGION } from "@patina/endpoints";
 import type { Hono } from "hono";
 import type { Daemon } from "./daemon.js";
 
+/** How long a command may take to bring a change to every cluster, before a difference counts as a fault. */
+const CHANGING_FOR_MS = 30_000;
+
 interface Change {
   readonly add?: readonly string[] | undefined;
   readonly remove?: readonly string[] | undefined;
@@ -17,11 +20,20 @@ interface Change {
 
 export function addLocalAppsRoutes(app: Hono, daemon: Daemon): void {
   const record = () => ({ patterns: [...(daemon.database.orders.localApps?.patterns ?? [])] });
-  serve(app, API.getLocalApps, record);
+  serve(app, API.getLocalApps, (c) => (c.req.query("changing") === "true" ? localAppsWithChanges(daemon) : record()));
   serve(app, API.changeLocalApps, async (c) => {
     await changeLocalApps(daemon, admittedRequestOf(c), await bodyOf(c, API.changeLocalApps));
     return record();
   });
+}
+
+/** The record, for comparing it with other clusters' records. */
+export function localAppsWithChanges(daemon: Daemon): { patterns: string[]; changing: string[] } {
+  const { localApps, localAppsChangedMs } = daemon.database.orders;
+  const { wallMs } = daemon.now();
+  // A time far in the future comes from a wrong clock, and must not hide a difference until then.
+  const recent = [...localAppsChangedMs].filter(([, atMs]) => Math.abs(wallMs - atMs) < CHANGING_FOR_MS);
+  return { patterns: [...(localApps?.patterns ?? [])], changing: recent.map(([pattern]) => pattern) };
 }
 
 /** Writes the change in one transaction, and records an event. Throws `bad-request`, and the errors of a write. */

@@ -11,6 +11,7 @@ import { explainCommand } from "./emptied.js";
 import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
 import { conjugateForCount, APPS, type Finding, findingOf } from "./finding.js";
 import { type FindingName, kindOf } from "./kinds.js";
+import { noFailoverSentence } from "./local-app-findings.js";
 import { count, abbreviatedList } from "./words.js";
 
 const CAUSES_NAMED_MAX = 3;
@@ -75,7 +76,8 @@ function groupFindings(name: FindingName, { cluster, apps, isComplete, predicate
     text: isComplete ? `${headline}: ${detail}` : `at least ${headline}: ${detail}`,
     remedy: remedyText(name, cluster, apps),
   });
-  return [{ ...finding, subject: APPS, impact: specificImpact(name, apps, isComplete) ?? finding.impact }];
+  const impact = specificImpact(name, apps, isComplete) ?? finding.impact;
+  return [{ ...finding, subject: APPS, impact: impact + noFailoverSentence(apps.local) }];
 }
 
 function specificImpact(name: FindingName, apps: Apps, isComplete: boolean): string | undefined {

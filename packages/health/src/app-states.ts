@@ -7,7 +7,7 @@ import type { Apps } from "./facts.js";
 
 /**
  * The states of an app, worst first:
- * - `down`: it is unhealthy in some region, and no region serves it.
+ * - `down`: it is unhealthy in some region, and no region serves it, or it is local in that region.
  * - `degraded`: it is unhealthy in some region, but another region serves it.
  * - `unknown`: a region that runs it has not counted its unhealthy apps.
  * - `healthy`: it is served, and is unhealthy nowhere.
@@ -25,6 +25,8 @@ export interface AppPlace {
   readonly class: string;
   /** Why none of the app's machines in the region is healthy, although some should be. */
   readonly cause?: string | undefined;
+  /** The region's clients get only the region's own machines of the app. */
+  readonly local?: true;
 }
 
 /**
@@ -32,23 +34,39 @@ export interface AppPlace {
  * information never makes an app `down`.
  */
 export function appStateOf(places: readonly AppPlace[], uncounted: readonly string[]): AppState {
+  if (places.some(isDownLocally)) return "down";
   const serving = places.filter((it) => it.cause === undefined && it.class === "serving");
   if (places.some(({ cause }) => cause !== undefined)) return serving.length === 0 ? "down" : "degraded";
   if (places.some(({ region }) => uncounted.includes(region))) return "unknown";
   return serving.length === 0 ? "standby" : "healthy";
 }
 
+function isDownLocally({ cause, local }: Pick<AppPlace, "cause" | "local">): boolean {
+  return cause !== undefined && local === true;
+}
+
+/** A count of apps, with the alphabetically first few names. */
+class FirstNames {
+  count = 0;
+  names: string[] = [];
+
+  add(app: string): void {
+    this.count++;
+    // Until the list is full, the highest code point stands in for its last name, so that every app is added.
+    const lastListed = this.names[NAMED_MAX - 1] ?? "\u{10FFFF}";
+    if (app < lastListed) this.names = [...this.names, app].sort().slice(0, NAMED_MAX);
+  }
+}
+
 /** Summarises the apps in one state: their number, their causes by region, and the alphabetically first few names. */
 export class AppTally {
-  #count = 0;
-  #names: string[] = [];
+  readonly #all = new FirstNames();
+  readonly #local = new FirstNames();
   readonly #causes = new Map<string, { region: string; cause: string; apps: number }>();
 
-  add(app: string, places: readonly Pick<AppPlace, "region" | "cause">[]): void {
-    this.#count++;
-    // Until the list is full, the highest code point stands in for its last name, so that every app is added.
-    const lastListed = this.#names[NAMED_MAX - 1] ?? "\u{10FFFF}";
-    if (app < lastListed) this.#names = [...this.#names, app].sort().slice(0, NAMED_MAX);
+  add(app: string, places: readonly Pick<AppPlace, "region" | "cause" | "local">[]): void {
+    this.#all.add(app);
+    if (places.some(isDownLocally)) this.#local.add(app);
     for (const { region, cause } of places) {
       if (cause === undefined) continue;
       const causeCount = this.#causes.get(`${region} ${cause}`) ?? { region, cause, apps: 0 };
@@ -59,8 +77,9 @@ export class AppTally {
 
   get apps(): Apps {
     return {
-      count: this.#count,
-      names: this.#names,
+      count: this.#all.count,
+      names: this.#all.names,
+      ...(this.#local.count > 0 && { local: { count: this.#local.count, names: this.#local.names } }),
       causes: [...this.#causes.values()].sort((a, b) => b.apps - a.apps),
     };
   }

@@ -5,15 +5,44 @@
  */
 import type { ChangedMachines } from "@patina/endpoints";
 import { shellWord } from "./advice.js";
+import type { AppPlace } from "./app-states.js";
 import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.js";
 import { APPS, type Finding, findingOf } from "./finding.js";
+import { noFailoverSentence } from "./local-app-findings.js";
 import { ago, count, duration, number, abbreviatedList } from "./words.js";
 
 export const EMPTIED_SHOWN_MS = 900_000;
 const NAMED_MAX = 3;
 
+/** A region's report that an app has lost its last endpoint there. */
+export interface EmptiedIn extends Pick<AppPlace, "region" | "local"> {
+  readonly emptied: EmptiedApp;
+}
+
+/**
+ * Decides whether the regions' reports about one app leave any clients without endpoints. `places` has the app's regions
+ * according to the index. An unhealthy app is left out, because it already has a warning.
+ */
+export function emptiedInFleet(reports: readonly EmptiedIn[], places: readonly AppPlace[]): EmptiedApp | undefined {
+  const unhealthyIn = places.filter(({ cause }) => cause !== undefined).map(({ region }) => region);
+  const join = (some: readonly EmptiedIn[]): EmptiedApp => some.map(({ emptied }) => emptied).reduce(joinEmptied);
+  const local = reports.filter((it) => it.local === true && !unhealthyIn.includes(it.region));
+  if (local.length > 0) return { ...join(local), localIn: local.map(({ region }) => region).sort() };
+  // Ignore the index for the regions that have reported the app as emptied. The index may still list them as serving,
+  // because it lags behind, and deliberately delays a mass withdrawal.
+  const isServedElsewhere = places.some(
+    (it) => it.class === "serving" && !reports.some(({ region }) => region === it.region),
+  );
+  return isServedElsewhere || unhealthyIn.length > 0 ? undefined : join(reports);
+}
+
+/** For example ` in iad` for a local app, and nothing for an app that was emptied everywhere. */
+export function whereEmptied({ localIn }: Pick<EmptiedApp, "localIn">): string {
+  return localIn === undefined ? "" : ` in ${abbreviatedList(localIn.slice(0, NAMED_MAX), localIn.length)}`;
+}
+
 /** Joins what two regions report about one app. */
-export function joinEmptied(a: EmptiedApp, b: EmptiedApp): EmptiedApp {
+function joinEmptied(a: EmptiedApp, b: EmptiedApp): EmptiedApp {
   return {
     app: a.app,
     agoMs: Math.min(a.agoMs, b.agoMs),
@@ -62,7 +91,9 @@ export function emptiedAppFindings(cluster: string, emptied: EmptiedApps | undef
   // `emptied.first` lists only the few most urgent of the `emptied.count` apps.
   const mostUrgent = emptied?.first[0];
   if (emptied === undefined || mostUrgent === undefined) return [];
-  const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
+  const whereInFleet = emptied.count === 1 ? whereEmptied(mostUrgent) : "";
+  const where = cluster === GLOBAL ? whereInFleet : ` in ${cluster}`;
+  const local = emptied.first.filter(({ localIn }) => localIn !== undefined).map(({ app }) => app);
   const { title, detail } = emptied.count === 1 ? describeOne(mostUrgent, where) : describeSeveral(emptied, where);
   const finding = findingOf("emptied-apps", cluster, {
     count: emptied.count,
@@ -70,7 +101,7 @@ export function emptiedAppFindings(cluster: string, emptied: EmptiedApps | undef
     title,
     detail,
     text: `${title}: ${detail}`,
-    impact: `Lookups of ${emptied.count === 1 ? "this app" : "these apps"} return no endpoints${where}`,
+    impact: `Lookups of ${emptied.count === 1 ? "this app" : "these apps"} return no endpoints${where}${noFailoverSentence({ count: local.length, names: local })}`,
     remedy: remedyText(cluster, emptied, mostUrgent),
   });
   return [{ ...finding, subject: APPS }];
@@ -83,7 +114,7 @@ function describeOne(app: EmptiedApp, where: string): Pick<Finding, "title" | "d
 function describeSeveral(emptied: EmptiedApps, where: string): Pick<Finding, "title" | "detail"> {
   // `isWhole` is false if a region had more emptied apps or changes than it reports.
   const howMany = `${emptied.isWhole ? "" : "At least "}${count(emptied.count, "app")}`;
-  const examples = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
+  const examples = emptied.first.map((it) => `${it.app}${whereEmptied(it)} (${changedText(it)} ${ago(it.agoMs)})`);
   return {
     title: `${howMany} lost their last endpoint${where} in the past ${duration(EMPTIED_SHOWN_MS)}`,
     detail: abbreviatedList(examples, emptied.count),

@@ -60,12 +60,27 @@ export interface Restore {
   readonly at: string | null;
 }
 
+/** The size of a group, and its first few names. */
+export interface SomeNames {
+  readonly count: number;
+  readonly names: readonly string[];
+}
+
+/** A cluster's record of the apps whose lookups stay in the caller's region. */
+export interface LocalAppsRecord {
+  readonly patterns: readonly string[];
+  /** The patterns that were added or removed so recently that the command may still be visiting other clusters. */
+  readonly changing?: readonly string[] | undefined;
+}
+
 /** A summary of the apps in one state. `names` has only the first few of them. */
 export interface Apps {
   readonly count: number;
   readonly names: readonly string[];
   /** How many apps have each cause in each region, with the most common cause first. */
   readonly causes: readonly { readonly region: string; readonly cause: string; readonly apps: number }[];
+  /** The apps that are local in a region where they are unhealthy. Undefined if there are none. */
+  readonly local?: SomeNames;
 }
 
 /** An app whose last endpoint was recently deleted or stopped. */
@@ -74,6 +89,8 @@ export interface EmptiedApp extends ChangedMachines {
   readonly agoMs: number;
   /** A caller is known to have asked for the app recently. */
   readonly inDemand: boolean;
+  /** For a local app, the regions in which it was emptied. Other regions may still be serving it. */
+  readonly localIn?: readonly string[];
 }
 
 export interface EmptiedApps {
@@ -110,7 +127,7 @@ export interface UnhealthyApps {
   readonly emptied?: EmptiedApps;
   /** Routers of 0.5.0 do not send this field. */
   readonly mostlyFailing?: MostlyFailingApps;
-  /** The apps that have no healthy machine in any region. */
+  /** The apps that have no healthy machine in any region, or in a region where they are local. */
   readonly down: Apps;
   /** The apps that have no healthy machine in some region, but are served by another. */
   readonly degraded: Apps;
@@ -159,6 +176,10 @@ export interface ClusterFacts {
     | undefined;
   /** The hosts of this cluster on which a router runs. Undefined if the observer cannot tell. */
   readonly routerHosts?: readonly string[] | undefined;
+  /** Undefined unless an agent with current data has reported the record. */
+  readonly localApps?: LocalAppsRecord | undefined;
+  /** The running agents whose release does not know local apps. */
+  readonly beforeLocalApps?: SomeNames | undefined;
   /** Why the observer may not see all regions. It is set only for the global tier. */
   readonly partialView?: string | undefined;
   /** Agents that answer although they were revoked. */

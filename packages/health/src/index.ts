@@ -14,10 +14,12 @@ export {
   byUrgency,
   changedText,
   EMPTIED_SHOWN_MS,
+  type EmptiedIn,
+  emptiedInFleet,
   explainCommand,
-  joinEmptied,
   summariseEmptied,
   uncheckedText,
+  whereEmptied,
 } from "./emptied.js";
 export {
   type AgentFacts,
@@ -40,6 +42,7 @@ export {
 } from "./impaired.js";
 export { judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
+export { agentsBeforeLocalApps, localAppFindings, localAppsCommand } from "./local-app-findings.js";
 export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
 export { routerHostsAmong } from "./router-placement.js";

@@ -11,6 +11,7 @@ import { type FleetFacts, GLOBAL } from "./facts.js";
 import { type Finding, findingOf } from "./finding.js";
 import { mostlyFailingFindings } from "./impaired.js";
 import { KINDS } from "./kinds.js";
+import { localAppFindings } from "./local-app-findings.js";
 import { routerPlacementFindings } from "./router-placement.js";
 import { withFailover } from "./traffic.js";
 
@@ -41,6 +42,7 @@ function sortedClusterFindings(fleet: FleetFacts): Finding[] {
     ...clusters.flatMap(findingsOfCluster),
     ...uncountedAppFindings(fleet),
     ...routerPlacementFindings(clusters),
+    ...localAppFindings(clusters),
   ];
   const clusterNames = clusters.map(({ cluster }) => cluster);
   const topLevel = withFailover(nestUnderCauses(all, clusterNames), clusters);

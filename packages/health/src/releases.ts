@@ -6,11 +6,16 @@ import type { Reported } from "./facts.js";
 
 /** The previous release. A running fleet must be upgraded one release at a time. */
 const OLDEST_SUPPORTED = "0.6.0";
+export const FIRST_WITH_LOCAL_APPS = "0.7.0";
+
+export function isSupported(version: string): boolean {
+  return isAtLeast(version, OLDEST_SUPPORTED);
+}
 
 /** This avoids `localeCompare`, whose first call takes about 30 ms. */
-export function isSupported(version: string): boolean {
+export function isAtLeast(version: string, release: string): boolean {
   const numbers = version.split(/[.+-]/);
-  const differences = OLDEST_SUPPORTED.split(".").map((oldest, at) => Number(numbers[at] ?? 0) - Number(oldest));
+  const differences = release.split(".").map((oldest, at) => Number(numbers[at] ?? 0) - Number(oldest));
   const first = differences.find((difference) => difference !== 0) ?? 0;
   // A version that is not a number is not known to be old.
   return first >= 0 || Number.isNaN(first);

@@ -9,6 +9,8 @@ import {
   type ClusterFacts,
   type FleetFacts,
   GLOBAL,
+  type LocalAppsRecord,
+  type SomeNames,
   type UnhealthyApps,
   type Reported,
 } from "./facts.js";
@@ -47,6 +49,9 @@ export interface Report {
   readonly checkpoints: Backup | null;
   /** The cluster's hosts on which a router runs. */
   readonly routerHosts?: readonly string[] | undefined;
+  readonly localApps?: LocalAppsRecord | undefined;
+  /** The agents that are too old for local apps. A report without this field comes from such an agent. */
+  readonly beforeLocalApps?: SomeNames | undefined;
 }
 
 /** A router's summary of a region. */
@@ -90,7 +95,8 @@ export function factsOfReport(cluster: string, report: Report): ClusterFacts {
   const agents = [...unhealthyAgents(report), ...notices.map(factsOfNotice)];
   // Every supported release sends `unwell`, so a report without it earns its sender a warning about its release.
   if (report.unwell === undefined) agents.push({ name: report.by, state: "running", reported: [oldRelease()] });
-  return { cluster, agents, backup: report.checkpoints ?? undefined, routerHosts: report.routerHosts };
+  const { checkpoints, routerHosts, localApps, beforeLocalApps = { count: 1, names: [report.by] } } = report;
+  return { cluster, agents, backup: checkpoints ?? undefined, routerHosts, localApps, beforeLocalApps };
 }
 
 function unhealthyAgents({ workers: countByState, unwell }: Report): AgentFacts[] {

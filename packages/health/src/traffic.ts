@@ -4,6 +4,7 @@
  */
 import { type ClusterFacts, GLOBAL } from "./facts.js";
 import type { Finding } from "./finding.js";
+import { hasLocalApps } from "./local-app-findings.js";
 
 const HOST_IMPACTS = {
   listed: "Its machines are still in the endpoint lists",
@@ -50,6 +51,7 @@ export function hostImpact(traffic: string | undefined): { readonly impact?: str
  */
 export function withFailover(findings: readonly Finding[], clusters: readonly ClusterFacts[]): Finding[] {
   const hasRunningRegion = clusters.some(isRunningRegion);
+  const exception = hasLocalApps(clusters) ? ", but never for a local app" : "";
   return findings.map((finding) => {
     const { name, cluster, subject, effects, impact } = finding;
     if (name !== "lost-region" || subject !== cluster || cluster === GLOBAL || !hasRunningRegion) return finding;
@@ -57,7 +59,7 @@ export function withFailover(findings: readonly Finding[], clusters: readonly Cl
       effects.some((it) => it.name === name) ||
       clusters.some((it) => it.cluster === cluster && it.failure !== undefined);
     return isLostAtRouters
-      ? { ...finding, impact: `${impact}. Traffic goes to other regions where possible` }
+      ? { ...finding, impact: `${impact}. Traffic goes to other regions where possible${exception}` }
       : finding;
   });
 }

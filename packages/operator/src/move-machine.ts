@@ -121,7 +121,14 @@ async function runSteps(
     // The values of `--set` are applied when the destination inserts the row.
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
     // Do not begin a move that we lack the permission to finish.
-    if (step.kind === "leave") await assertMayWrite(target);
+    if (step.kind === "leave") {
+      await assertMayWrite(target);
+      const source = must(
+        regions.find(({ name }) => name === step.region),
+        "the source region",
+      );
+      if (step.app !== undefined) await move.beforeLeaving?.(source.name, source.client, step.app);
+    }
 
     progress.sent = step; // If the request fails, the step stays recorded as sent but unconfirmed.
     const wasApplied = await tryPerformStep(step, move, regions, states);

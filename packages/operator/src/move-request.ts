@@ -1,4 +1,5 @@
 /** The request and the result of `patina move`, which hands a machine (one instance of an app) to another worker. */
+import type { PatinaClient } from "@patina/api/client";
 import type { Fleet } from "./fleet-file.js";
 import type { MachineKey } from "./move-regions.js";
 
@@ -13,6 +14,8 @@ export interface MoveMachine extends MachineKey {
   /** Columns that change with the move, usually the address. */
   readonly set: Readonly<Record<string, string>>;
   readonly say: (message: string) => void;
+  /** Called before a move out of `region` begins, with an agent of that region. It may throw to prevent the move. */
+  readonly beforeLeaving?: (region: string, agent: PatinaClient, app: string) => Promise<void>;
 }
 
 export interface MovedMachine {

@@ -92,6 +92,7 @@ export function explainApp(
     // The app in this agent's database.
     class: appReader.classOf(app) ?? null, // `serving` if the app has a started machine.
     machines: rows.length + leftOut,
+    ...(database.orders.localApps?.has(app) === true && { local: true }),
     not_passing: unhealthy.length,
     not_passing_machines: unhealthyDetails,
     zero_weights: zeroWeightsOf([...machinesByRow.values()]),

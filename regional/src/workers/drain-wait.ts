@@ -136,7 +136,8 @@ function checksOfRouters({ daemon, routers, worker, apps }: DrainWait): DrainChe
   const appsKnownToRouters = apps.filter((app) => appNameProblem(app) === undefined);
   return appsKnownToRouters.slice(0, APPS_MAX).flatMap((app) => {
     const isListing = async (client: PatinaClient): Promise<boolean> => {
-      const { endpoints = [] } = await client.call(API.getEndpoints, { path: { app } });
+      // Without `near`, a router would list no endpoints of a local app, which would look like a finished drain.
+      const { endpoints = [] } = await client.call(API.getEndpoints, { path: { app }, query: { near: region } });
       return endpoints.some(isDrained);
     };
     return routers.map((api) => ({ api, cluster: GLOBAL_CLUSTER, isListing }));

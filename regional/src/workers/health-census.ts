@@ -299,7 +299,12 @@ class Census {
 
   get unhealthyApps(): UnhealthyApps {
     const { byCause, isTruncated } = this.tally.unhealthyApps();
-    return { byCause, isWhole: !isTruncated && this.isUpToDate(LAGGING_APPS_MAX), impaired: this.tally.impairedApps() };
+    return {
+      byCause,
+      isWhole: !isTruncated && this.isUpToDate(LAGGING_APPS_MAX),
+      impaired: this.tally.impairedApps(),
+      localApps: { patterns: this.#parts.daemon.database.orders.localApps?.patterns ?? [] },
+    };
   }
 
   /** Undefined until every app has been counted. */

@@ -3,6 +3,7 @@
  * does not start or stop the machine itself. A move between regions takes several steps, so an interruption or a
  * restore can leave it unfinished, or "open". `--settle` completes or cancels such moves.
  */
+import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
 import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/operator";
 import { type Command, Option } from "commander";
@@ -11,6 +12,7 @@ import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } fr
 import { CommandAuditEvent } from "../operations/operation.js";
 import { type CommonOptions, loadFleet, withCommon } from "../options/options.js";
 import { note, print } from "../output.js";
+import { assertLossesConfirmed, localAppsAt, LOSING_LOCAL_APPS, lossesOfDeparture } from "../steps/local-app-losses.js";
 import { movesText } from "../steps/moves-text.js";
 
 interface MoveFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
@@ -47,7 +49,7 @@ export function addMove(program: Command): void {
         "to",
       ),
     );
-  withDestructiveOptions(withCommon(command), { onlyWith: "abandon" }).action(move);
+  withDestructiveOptions(withCommon(command), { onlyWith: "abandon", alsoConfirms: LOSING_LOCAL_APPS }).action(move);
 }
 
 async function move(id: string | undefined, options: MoveFlags): Promise<void> {
@@ -59,7 +61,14 @@ async function move(id: string | undefined, options: MoveFlags): Promise<void> {
   }
   const set = Object.fromEntries(options.set.map(assignmentIn));
   const fleet = await loadFleet(options);
-  const moved = await moveMachine({ fleet, id, table, to, region, app, set, say: (text) => note(pc.dim(text)) });
+  const beforeLeaving = async (from: string, agent: PatinaClient, movedApp: string): Promise<void> => {
+    if (!(await localAppsAt(agent)).has(movedApp)) return;
+    const losses = await lossesOfDeparture({ region: from, agent, apps: [movedApp], isLeaving: (it) => it.id === id });
+    assertLossesConfirmed(losses, options);
+    for (const loss of losses) note(`${pc.yellow("warning")} ${loss}`);
+  };
+  const say = (text: string): void => note(pc.dim(text));
+  const moved = await moveMachine({ fleet, id, table, to, region, app, set, say, beforeLeaving });
   for (const warning of moved.warnings) note(`${pc.yellow("warning")} ${warning}`);
   print(output, moved, () => movedText(moved));
 }

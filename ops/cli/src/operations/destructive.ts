@@ -33,17 +33,19 @@ interface Rule {
   readonly needsYes?: true;
   /** The command is destructive only with this flag, such as `prune`. */
   readonly onlyWith?: string;
+  /** What else `--yes` does, for the help. */
+  readonly alsoConfirms?: string;
 }
 
 /** Adds `--dry-run`, `--yes` and `--reason`. */
-export function withDestructiveOptions(command: Command, { needsYes, onlyWith }: Rule = {}): Command {
+export function withDestructiveOptions(command: Command, { needsYes, onlyWith, alsoConfirms }: Rule = {}): Command {
   const when = onlyWith === undefined ? "" : `with --${onlyWith}: `;
   const yes = needsYes
     ? "apply the plan; without this flag, nothing is changed"
     : `${when}skip the countdown on a terminal`;
   return withAuditLogging(command)
     .option("--dry-run", `${when}show the plan without changing anything`)
-    .option("--yes", yes)
+    .option("--yes", alsoConfirms === undefined ? yes : `${alsoConfirms}; ${yes}`)
     .hook("preAction", (_, acting) => {
       const flags = acting.optsWithGlobals();
       if (onlyWith === undefined || flags[onlyWith] === true) return setInterruptMessage(UNCHANGED);

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { PatinaClient } from "@patina/api/client";
 import type { Endpoint } from "@patina/endpoints";
 import { expect, onTestFinished, test } from "vitest";
-import { effectOnApp, predictDrainEffect } from "./drain-effect.js";
+import { effectOnApp, effectOnLocalApp, predictDrainEffect, strandedTexts } from "./drain-effect.js";
 
 /** Such as `iad-1:primary`. */
 function endpoint(text: string): Endpoint {
@@ -51,10 +51,33 @@ test("one broken connection leaves one app unchecked, and the others are still r
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const find = async () => new PatinaClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  expect(await predictDrainEffect(find, ["blog", "broken", "shop"], { region: "iad", worker: "iad-1" })).toMatchObject({
+  expect(
+    await predictDrainEffect({ find, localApps: [] }, ["blog", "broken", "shop"], { region: "iad", worker: "iad-1" }),
+  ).toMatchObject({
     only_here: ["blog"],
     unchecked: { apps: ["broken"], checked: 2 },
   });
+});
+
+test.each([
+  ["iad-1 iad-2 fra-1", "iad-1", []],
+  ["iad-1 fra-1", "iad-1", ["iad"]],
+  ["iad-1 iad-2 fra-1", "iad-1 fra-1", ["fra"]],
+  ["iad-2 fra-1", "iad-1 syd-1", []],
+])("a local app on %s is judged in each region when %s is drained", (machines, workers, strandedIn) => {
+  const targets = workers.split(" ").map((worker) => ({ region: worker.slice(0, 3), worker }));
+  expect(effectOnLocalApp("db", machines.split(" ").map(endpoint), ...targets)).toMatchObject({
+    isStranded: strandedIn.length > 0,
+    strandedIn,
+  });
+});
+
+test("a stranded local app is not said to run nowhere else", () => {
+  const effect = { only_here: ["blog", "db"], consul_names: [], local_apps: [{ app: "db", stranded_in: ["iad"] }] };
+  expect(strandedTexts(effect)).toEqual([
+    "1 app runs nowhere else: blog",
+    "1 local app would have no endpoints for clients in iad: db",
+  ]);
 });
 
 test("workers in several regions strand an app together", () => {

@@ -62,4 +62,13 @@ describe("in a browser", needs("chromium"), () => {
     await fleet.client("iad-1").transact([[INSERT, ["shop-27", "shop-27", "created", "10.0.0.1:80"]]]);
     await expect.poll(shown).toEqual(["shop-25", "shop-26", "shop-27"]);
   });
+
+  test("a local app shows its machines and endpoints, although the router does not know the viewer's region", async () => {
+    await fleet.client("iad-1").transact([[INSERT, ["db-1", "db", "created", "10.0.0.3:80"]]]);
+    await fleet.patina("apps", "local", "add", "db");
+    const page = await open("apps/db");
+    await expect
+      .poll(async () => page.innerText("main"), SOON)
+      .toMatch(/db is a local app.*: 1 in iad\.[^]*10\.0\.0\.3:80/);
+  });
 });

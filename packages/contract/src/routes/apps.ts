@@ -11,6 +11,7 @@ import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
+import { localApps } from "../shapes/health.js";
 import {
   availabilityFields,
   endpointList,
@@ -48,10 +49,6 @@ const historyEnd = () => {
     more: z.boolean().describe("True if the list was truncated at the limit."),
   };
 };
-
-const localApps = named("LocalApps", () =>
-  z.object({ patterns: z.array(z.string()).describe("Names and patterns such as `*-db`, sorted and in lower case.") }),
-);
 
 export const appRoutes = declare({
   getPlacement: {
@@ -134,6 +131,7 @@ export const appRoutes = declare({
     summary: "Lists the apps whose lookups stay in the caller's region, according to this cluster.",
     right: "read",
     guestsAt: "global",
+    query: { changing: flag("Also lists the patterns that have just been added or removed.") },
     answer: localApps,
   },
   changeLocalApps: {

@@ -12,7 +12,7 @@ import { z } from "zod";
 import { flag, oneOf, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
-import { emptiedApp, hurtApps, impairedApp, machineCounts, severity } from "../shapes/health.js";
+import { emptiedApp, hurtApps, impairedApp, localApps, machineCounts, severity } from "../shapes/health.js";
 import { NEWER, strings } from "../shapes/values.js";
 
 /** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
@@ -76,7 +76,8 @@ export const healthRoutes = declare({
       const machines = machineCounts()
         .optional()
         .describe(`Present if the region reports failing or unreachable machines. ${NEWER}`);
-      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause, machines }));
+      const local = z.literal(true).optional().describe("The region's clients get only its own machines of the app.");
+      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause, machines, local }));
       return z.object({
         total: z.int(),
         hurt: hurtApps(),
@@ -107,6 +108,9 @@ export const healthRoutes = declare({
           .array(impairedApp())
           .optional()
           .describe(`Up to ${IMPAIRED_APPS_MAX} apps that have failing or unreachable machines. ${NEWER}`),
+        localApps: localApps()
+          .optional()
+          .describe(`The region's local apps, which no other region can serve. ${NEWER}`),
       }),
     ),
   },

@@ -10,7 +10,7 @@ import { flag, text } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
 import { event } from "../shapes/event.js";
-import { hurtApps, severity, waitingMs } from "../shapes/health.js";
+import { hurtApps, localApps, severity, someNames, waitingMs } from "../shapes/health.js";
 import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.js";
 
 /** The state of a worker, which the dashboard shows as one tile. */
@@ -60,6 +60,8 @@ const reportFields = () => {
     routerHosts: strings()
       .optional()
       .describe(`The hosts of this cluster on which a router runs. Absent if they are not all known. ${NEWER}`),
+    localApps: localApps().optional().describe(`Absent while the reporting agent is not ready. ${NEWER}`),
+    beforeLocalApps: someNames().optional().describe(`The running agents that are too old for local apps. ${NEWER}`),
     tiles: z
       .array(z.tuple([z.string(), tileState()]))
       .optional()

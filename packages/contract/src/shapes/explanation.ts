@@ -48,6 +48,7 @@ export const regionExplanation = named("RegionExplanation", () =>
     node: z.string(),
     class: z.enum(["serving", "standby", "unreadable"]).nullable(),
     machines: z.int(),
+    local: z.literal(true).optional().describe("Set if this region treats the app as local."),
     // How many of the machines get no traffic.
     not_passing: z.int().optional().describe(NEWER),
     not_passing_machines: z.array(excludedMachine()).optional(),

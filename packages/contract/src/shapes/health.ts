@@ -28,11 +28,25 @@ export const waitingMs = lazy(() =>
     .describe(`How long changes have been waiting for a checkpoint, or 0 if all are backed up. ${NEWER}`),
 );
 
+export const someNames = named("SomeNames", () =>
+  z.object({ count: z.int(), names: strings().describe("The first few names.") }),
+);
+
+export const localApps = named("LocalApps", () =>
+  z.object({
+    patterns: strings().describe("Names and patterns such as `*-db`, sorted and in lower case."),
+    changing: strings()
+      .optional()
+      .describe("Patterns that have just been added or removed, so that other clusters may not have the change yet."),
+  }),
+);
+
 const someApps = named("SomeApps", () =>
   z.object({
     count: z.int(),
     names: strings().describe("The names of the first few apps."),
     causes: z.array(z.object({ region: z.string(), cause: z.string(), apps: z.int() })),
+    local: someNames().optional().describe("The apps that are local in a region where they are unhealthy, if any."),
   }),
 );
 
@@ -44,6 +58,7 @@ export const emptiedApp = named("EmptiedApp", () =>
     stopped: z.int().describe("Machines that left the state that receives traffic."),
     addressChanged: z.int().describe("Machines whose address became empty or invalid."),
     inDemand: z.boolean().describe("A caller is known to have asked for the app recently."),
+    localIn: strings().optional().describe("For a local app, the regions in which it has lost its last endpoint."),
   }),
 );
 
@@ -85,7 +100,9 @@ const mostlyFailingApps = named("MostlyFailingApps", () =>
 
 export const hurtApps = named("HurtApps", () =>
   z.object({
-    down: someApps().describe("Apps that should be running, but have no healthy machine in any region."),
+    down: someApps().describe(
+      "Apps that should be running, but have no healthy machine in any region, or in a region where they are local.",
+    ),
     degraded: someApps().describe("Apps that have no healthy machine in some region, but are served by another."),
     emptied: emptiedApps()
       .optional()

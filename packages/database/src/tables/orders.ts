@@ -39,6 +39,8 @@ export function isLocalAppsRow({ table, key: [, kind] }: ChangedRow): boolean {
 export class WorkerOrders {
   /** The cluster's local apps. Undefined if it has never had any, in which case a region copies the routers' record. */
   localApps: LocalApps | undefined;
+  /** When each pattern of local apps was last added or removed, by the clock of the agent that did it. */
+  localAppsChangedMs: ReadonlyMap<string, number> = new Map();
   readonly #read: PreparedStatement;
   readonly #readLocalApps: PreparedStatement;
   readonly #byWorker = new Map<string, Orders>();
@@ -47,7 +49,7 @@ export class WorkerOrders {
     const sql = `SELECT worker, kind, detail, at FROM ${ORDERS.rows} WHERE active <> 0`;
     this.#read = db.prepare(`${sql} AND worker = ?`).raw();
     this.#readLocalApps = db
-      .prepare(`SELECT kind, active <> 0 FROM ${ORDERS.rows} WHERE worker = ? AND ${LOCAL_APP_KEY.sql}`)
+      .prepare(`SELECT kind, active <> 0, at FROM ${ORDERS.rows} WHERE worker = ? AND ${LOCAL_APP_KEY.sql}`)
       .raw();
     this.#put(db.prepare(sql).raw().all());
     this.#reloadLocalApps();
@@ -61,9 +63,10 @@ export class WorkerOrders {
   }
 
   #reloadLocalApps(): void {
-    const rows = this.#readLocalApps.all(WHOLE_REGION) as [kind: string, isActive: number | bigint][];
+    const rows = this.#readLocalApps.all(WHOLE_REGION) as [kind: string, isActive: number | bigint, at: unknown][];
     const active = rows.flatMap(([kind, isActive]) => (isActive ? (LOCAL_APP_KEY.partsIn(kind) ?? []) : []));
     this.localApps = rows.length === 0 ? undefined : new LocalApps(active);
+    this.localAppsChangedMs = new Map(rows.map(([kind, , at]) => [LOCAL_APP_KEY.partsIn(kind)?.[0] ?? "", Number(at)]));
   }
 
   #put(rows: readonly unknown[]): void {

@@ -3,8 +3,8 @@
  * because they cannot query each of up to 5,000 agents themselves. The reporter polls the members' readiness a few at a
  * time, and only while somebody is requesting reports.
  */
-import type { Daemon } from "@patina/daemon";
-import { reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
+import { type Daemon, localAppsWithChanges } from "@patina/daemon";
+import { agentsBeforeLocalApps, reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
 import type { RegionalContext } from "../context.js";
 import type { ClusterReport, WorkerState } from "../overview-documents.js";
 import { ChangeCounter } from "./change-counter.js";
@@ -53,10 +53,14 @@ export class ClusterReporter {
     this.#readiness.pollIfDue(roster.running);
     // The hosts of this cluster on which a router (a server of the global index) runs.
     const routerHosts = routerHostsAmong(roster.apis, this.#worker.routers?.());
+    const versions = [...this.#readiness.byNode].map(([node, { version }]) => ({ name: roster.nameOf(node), version }));
     const summary = {
       ...roster.summary((node) => this.#readiness.byNode.get(node)?.reasons, this.#worker.workerTraffic),
       notices: this.#notices(roster),
       ...(routerHosts && { routerHosts }),
+      // An agent that is not ready may have an outdated record, which would look like a difference between clusters.
+      ...(this.#daemon.agent.readiness().ready && { localApps: localAppsWithChanges(this.#daemon) }),
+      beforeLocalApps: agentsBeforeLocalApps(versions),
     };
     if (!isDetailed && searchText === undefined) return summary;
     const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);

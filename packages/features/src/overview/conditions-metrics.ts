@@ -1,21 +1,25 @@
 /**
  * Lets operators alert on the health warnings ("findings") that `patina status` prints. For example, an agent that is
  * not ready shows up as `patina_conditions{finding="unready-agent"}`. The metric applies the same rules as the command
- * (`judgeFleet`), but only to facts that this agent already has, so a scrape causes no requests to other agents.
+ * (`judgeFleet`), but only to facts that this agent already has, so a scrape never waits for other agents.
  */
 import type { Daemon } from "@patina/daemon";
 import {
   type ClusterFacts,
+  factsOfFleet,
   factsOfReport,
   type Finding,
   judgeFleet,
+  localAppFindings,
   reportedIn,
   summariseMostlyFailing,
   tallyOf,
   flattenFindings,
 } from "@patina/health";
 import { Gauge } from "prom-client";
-import type { RegionUnhealthyApps } from "../overview-documents.js";
+import type { FleetOverview, RegionUnhealthyApps } from "../overview-documents.js";
+import { COUNT_EVERY_MS, REPORTED_FOR_MS } from "./down-apps-metrics.js";
+import { CachedRequest } from "./latest.js";
 import { Roster } from "./roster.js";
 
 export interface ExtraFacts {
@@ -23,6 +27,27 @@ export interface ExtraFacts {
   readonly hurt?: RegionUnhealthyApps | undefined;
   /** The state of each region. Only routers have this. */
   readonly regions?: readonly ClusterFacts[];
+  /** The result of `backgroundLocalAppFindings`. */
+  readonly ofLocalApps?: readonly Finding[] | undefined;
+}
+
+/**
+ * The findings about local apps need every cluster's report, so each scrape gets the previous result, and starts the
+ * next comparison. Reports are requested only while `isNeeded`, which spares a fleet without local apps.
+ */
+export function backgroundLocalAppFindings(
+  isNeeded: () => boolean,
+  overview: () => Promise<FleetOverview>,
+): () => readonly Finding[] | undefined {
+  const latest = new CachedRequest(
+    async () => localAppFindings(factsOfFleet(await overview()).clusters),
+    COUNT_EVERY_MS,
+  );
+  return () => {
+    if (!isNeeded()) return undefined;
+    void latest.refreshIfDue(0);
+    return latest.ageMs < REPORTED_FOR_MS ? latest.last?.value : undefined;
+  };
 }
 
 export function registerConditionsGauge(daemon: Daemon, cluster: string, extraFacts: () => ExtraFacts): void {
@@ -33,14 +58,14 @@ export function registerConditionsGauge(daemon: Daemon, cluster: string, extraFa
     registers: [daemon.metrics.registry],
     collect() {
       this.reset();
-      const { hurt, regions = [] } = extraFacts();
+      const { hurt, regions = [], ofLocalApps = [] } = extraFacts();
       const ownCluster = {
         ...ownFacts(daemon, cluster),
         // `tallyOf` counts the unhealthy apps. `isWhole` is false if the lists of those apps are incomplete.
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
         mostlyFailing: summariseMostlyFailing([[cluster, hurt?.impaired]]),
       };
-      const findings = judgeFleet({ clusters: [ownCluster, ...regions] });
+      const findings = [...judgeFleet({ clusters: [ownCluster, ...regions] }), ...ofLocalApps];
       for (const { name, severity, cluster: about, count } of individualFindings(findings)) {
         this.inc({ finding: name, severity, about }, count);
       }

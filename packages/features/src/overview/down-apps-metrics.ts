@@ -1,6 +1,7 @@
 /**
- * Exports the metric `patina_down_apps`, the number of apps that have no healthy machine in any region. The alert
- * PatinaAppDown pages on it. Routers report the metric, or one worker if the fleet has no routers.
+ * Exports the metric `patina_down_apps`, the number of apps that have no healthy machine in any region, or in
+ * a region where they are local. The alert PatinaAppDown pages on it. Routers report the metric, or one worker if the
+ * fleet has no routers.
  */
 import type { Daemon } from "@patina/daemon";
 import { Gauge } from "prom-client";
@@ -9,18 +10,18 @@ import type { FleetSource } from "./fleet-source.js";
 import { CachedRequest } from "./latest.js";
 import { RECENT_MS } from "./region-lists.js";
 
-const COUNT_EVERY_MS = 10_000;
+export const COUNT_EVERY_MS = 10_000;
 /**
  * How long a count is reported. A count must last until the next scrape. Scrapes are at most five minutes apart,
  * because Prometheus drops a series after that time.
  */
-const REPORTED_FOR_MS = 300_000;
+export const REPORTED_FOR_MS = 300_000;
 
 /** The metric has no sample while `count` returns undefined. */
 export function registerDownAppsGauge(daemon: Daemon, count: () => number | undefined): void {
   new Gauge({
     name: "patina_down_apps",
-    help: "Apps that should be running and have no healthy machine in any region. A router reports what it counted after the previous scrape. In a standalone fleet, one worker reports it.",
+    help: "Apps that should be running and have no healthy machine in any region, or in a region where they are local. A router reports what it counted after the previous scrape. In a standalone fleet, one worker reports it.",
     registers: [daemon.metrics.registry],
     collect() {
       const apps = count();

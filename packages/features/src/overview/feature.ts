@@ -11,7 +11,8 @@ import { factsOfRegion } from "@patina/health";
 import type { GlobalContext, RegionalContext, StandaloneRegion } from "../context.js";
 import { assertStandalone, uiSections } from "../dashboard-access.js";
 import { lazy } from "../on-demand.js";
-import { registerConditionsGauge } from "./conditions-metrics.js";
+import type { FleetOverview } from "../overview-documents.js";
+import { backgroundLocalAppFindings, type ExtraFacts, registerConditionsGauge } from "./conditions-metrics.js";
 import { backgroundDownAppCounter, registerDownAppsGauge } from "./down-apps-metrics.js";
 import { addFleetRoutes } from "./fleet-routes.js";
 import type { FleetSource } from "./fleet-source.js";
@@ -31,20 +32,26 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
       const { OverviewData } = await import("./overview-data.js");
       return new OverviewData({ ...regionSource, own: ownClusterReports, view, endpointRules });
     });
-    addRouterMetrics(context, regionSource);
+    const overview = async (): Promise<FleetOverview> => (await loadFleetData()).fleet();
+    addRouterMetrics(context, regionSource, overview);
     addFleetRoutes(routes, { data: loadFleetData, isPageOn: config.ui.enabled });
-    serve(routes, API.getFleetOverview, async () => await (await loadFleetData()).fleet());
+    serve(routes, API.getFleetOverview, overview);
   },
 };
 
 /** Registers two gauges: the health warnings ("conditions") that this router sees, and the number of down apps. */
-function addRouterMetrics({ daemon, regions, agents }: GlobalContext, regionSource: FleetSource): void {
+function addRouterMetrics(
+  { daemon, regions, agents }: GlobalContext,
+  regionSource: FleetSource,
+  overview: () => Promise<FleetOverview>,
+): void {
   // Describes a region from what the router already knows. No report is fetched, so `report` is null.
   const factsOf = (region: string) => {
     const failure = agents.isLost(region) ? "this router counts it as lost" : null;
     return factsOfRegion({ region, ...regionSource.knownStateOf(region), failure, report: null });
   };
-  registerConditionsGauge(daemon, "global", () => ({ regions: regions().map(factsOf) }));
+  const ofLocalApps = backgroundLocalAppFindings(() => regionSource.localApps.isAnyDeclared, overview);
+  registerConditionsGauge(daemon, "global", () => ({ regions: regions().map(factsOf), ofLocalApps: ofLocalApps() }));
   // A scrape must not wait for the regions, so it gets the previous count and triggers the next one.
   registerDownAppsGauge(daemon, backgroundDownAppCounter(regionSource));
 }
@@ -55,8 +62,9 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
     const { daemon, routes, knownUnhealthyApps, standalone } = context;
     const { name: region } = daemon.database.cluster;
     const ownClusterReports = overviewOf(daemon, context);
+    const ofLocalApps = standalone && serveStandaloneFleet(context, standalone, ownClusterReports, config.ui.enabled);
     // Register the gauge of health warnings. `hurt` lists the region's unhealthy apps, if this worker has counted them.
-    registerConditionsGauge(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
+    registerConditionsGauge(daemon, region, () => ({ hurt: knownUnhealthyApps?.(), ofLocalApps: ofLocalApps?.() }));
     serve(routes, API.getClusterReport, async (c) => {
       const reporter = await ownClusterReports.reporter();
       return reporter.report(c.req.query("workers") === "true", c.req.query("named"));
@@ -69,20 +77,20 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
       const backups = await ownClusterReports.restorePoints();
       return await backups.preview(region, c.req.param("id"));
     });
-    if (standalone !== undefined) serveStandaloneFleet(context, standalone, ownClusterReports, config.ui.enabled);
   },
 };
 
 /**
  * Adds the gauge of down apps and the fleet-wide routes to a worker of a standalone fleet. Routers may join the fleet
- * at any time, so each scrape and each request checks again that the fleet is standalone.
+ * at any time, so each scrape and each request checks again that the fleet is standalone. Returns the source of
+ * the findings about local apps, which only the coordinator exports.
  */
 function serveStandaloneFleet(
   context: RegionalContext,
   standalone: StandaloneRegion,
   ownClusterReports: Overview,
   isPageOn: boolean,
-): void {
+): () => ExtraFacts["ofLocalApps"] {
   const { daemon, routes, view, endpointRules, knownUnhealthyApps } = context;
   // No other region can serve an app, so every app that is unhealthy in this region is down.
   registerDownAppsGauge(daemon, () => {
@@ -95,13 +103,14 @@ function serveStandaloneFleet(
     const { OverviewData } = await import("./overview-data.js");
     return { appMap: source.map, data: new OverviewData({ ...source, own: ownClusterReports, view, endpointRules }) };
   });
-  addFleetRoutes(routes, {
-    isPageOn,
-    assertAnswers: () => assertStandalone(context),
-    async data() {
-      const { appMap, data } = await loadOnFirstUse();
-      await appMap.refresh();
-      return data;
-    },
-  });
+  const currentData = async () => {
+    const { appMap, data } = await loadOnFirstUse();
+    await appMap.refresh();
+    return data;
+  };
+  addFleetRoutes(routes, { isPageOn, assertAnswers: () => assertStandalone(context), data: currentData });
+  return backgroundLocalAppFindings(
+    () => standalone.isStandalone() && (knownUnhealthyApps?.()?.localApps?.patterns.length ?? 0) > 0,
+    async () => (await currentData()).fleet(),
+  );
 }

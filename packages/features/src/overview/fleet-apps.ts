@@ -1,7 +1,8 @@
 /**
  * Finds the fleet's unhealthy apps, and lists apps with their health, for `patina status`, the dashboard and the
  * metrics. Suppose that the region `iad` reports that `blog` has no healthy machine. If the global index of apps shows
- * that another region still serves `blog`, the app is `degraded`, and otherwise it is `down`.
+ * that another region still serves `blog`, the app is `degraded`, and otherwise it is `down`. A local app is `down`
+ * in either case.
  *
  * The work is done only on request; it writes nothing to the index, and subscribes to no app.
  */
@@ -86,10 +87,12 @@ export class FleetApps {
         machines: counted.machines.get(place.region)?.get(app),
       }));
       const emptied = counted.emptied?.get(app);
-      // An emptied app has just lost its last endpoint. It is shown as not running (`standby`), even if the index still
-      // lists it as serving.
-      const health = emptied === undefined ? appStateOf(regions, counted.hurt.uncounted) : "standby";
-      return { app, health, regions, emptied };
+      // An emptied app has just lost its last endpoint. It counts as not running, even if the index still lists it as
+      // serving. A local app may have been emptied in only some of its regions.
+      const remaining = regions.filter(
+        ({ region }) => emptied === undefined || emptied.localIn?.includes(region) === false,
+      );
+      return { app, health: appStateOf(remaining, counted.hurt.uncounted), regions, emptied };
     });
     const next = names.length > limit ? (apps.at(-1)?.app ?? null) : null;
     return {
@@ -159,8 +162,8 @@ export class FleetApps {
       group.names.push(app);
     });
 
-    // 4. Add the emptied apps, except for the apps in `names`, which a region has already reported as unhealthy.
-    const emptied = await this.#source.emptied?.find(names);
+    // 4. Add the emptied apps, except for those that a region has already reported as unhealthy.
+    const emptied = await this.#source.emptied?.find((app) => this.#regionsWithCauses(app, causes));
     const hurt = {
       down: down.tally.apps,
       degraded: degraded.tally.apps,
@@ -184,7 +187,7 @@ export class FleetApps {
       const cause = causeByApp.get(app);
       if (cause !== undefined) places.set(region, { region, class: places.get(region)?.class ?? "serving", cause });
     }
-    return [...places.values()];
+    return [...places.values()].map((it) => ({ ...it, ...this.#source.localApps.markOf(app, it.region) }));
   }
 }
 

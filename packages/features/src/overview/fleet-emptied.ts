@@ -1,16 +1,18 @@
 /**
  * Finds the fleet's "emptied" apps, which have recently lost their last endpoint, for example through a bad deployment.
  * `refresh` fetches each region's list of the apps that were emptied in that region. `find` merges the lists, and keeps
- * the apps that no other region serves.
+ * the local apps, and those that no other region serves.
  */
 import type { PatinaClient } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import {
+  type AppPlace,
   byUrgency,
   EMPTIED_SHOWN_MS,
   type EmptiedApp,
   type EmptiedApps,
-  joinEmptied,
+  type EmptiedIn,
+  emptiedInFleet,
   summariseEmptied,
 } from "@patina/health";
 import type { View } from "@patina/view";
@@ -30,7 +32,7 @@ export interface Emptied {
   readonly apps: ReadonlyMap<string, EmptiedApp>;
 }
 
-interface Parts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
+interface Parts extends Pick<FleetSource, "localApps" | "indexedRegions" | "agents" | "index"> {
   /** Whether the region is unreachable. */
   readonly isSilent: (region: string) => Promise<boolean>;
   readonly view: Pick<View, "isSubscribed">;
@@ -59,12 +61,11 @@ export class FleetEmptied {
     await Promise.all(requests);
   }
 
-  /** Returns the emptied apps. It leaves out the `unhealthy` apps, because they already have a health warning. */
-  async find(unhealthy: ReadonlySet<string>): Promise<Emptied> {
-    // `appRegions` is the global index, which lists each app's regions. `index` is only its loading state.
-    const { map: appRegions, indexedRegions, index, view } = this.#source;
+  /** Returns the emptied apps. `placesOf` gives an app's regions, each with the cause if it is unhealthy there. */
+  async find(placesOf: (app: string) => readonly AppPlace[]): Promise<Emptied> {
+    const { localApps, indexedRegions, index, view } = this.#source;
     // First merge the regions' lists by app, and note each region whose list is unavailable or limited.
-    const reported = new Map<string, { emptied: EmptiedApp; regions: string[] }>();
+    const reported = new Map<string, EmptiedIn[]>();
     const unchecked: { region: string; reason: string }[] = [];
     let isWhole = true; // Becomes false if a region has reached a size limit, so that the count may be too low.
     for (const region of indexedRegions()) {
@@ -81,23 +82,17 @@ export class FleetEmptied {
       // A `limitation` says why the list may lack apps. Report that reason, but still use the listed apps.
       if (list.limitation !== undefined) unchecked.push({ region, reason: list.limitation });
       isWhole &&= list.isWhole;
-      await forEachInBatches(list.apps, (it) => {
-        const before = reported.get(it.app);
-        const emptied = before === undefined ? it : joinEmptied(before.emptied, it);
-        reported.set(it.app, { emptied, regions: [...(before?.regions ?? []), region] });
+      await forEachInBatches(list.apps, (emptied) => {
+        const { app } = emptied;
+        reported.set(app, [...(reported.get(app) ?? []), { region, emptied, ...localApps.markOf(app, region) }]);
       });
     }
-    // Then keep the apps that, according to the global index, no other region serves.
+    // Then keep the apps whose clients no other region serves.
     const apps: EmptiedApp[] = [];
-    await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
-      // Ignore the index for the regions that have reported the app as emptied. The index may still list them as
-      // serving, because it lags behind, and deliberately delays a mass withdrawal.
-      const isServedElsewhere = appRegions
-        .lookup(app)
-        .some((it) => it.class === "serving" && !regions.includes(it.region));
+    await forEachInBatches([...reported], ([app, reports]) => {
+      const emptied = emptiedInFleet(reports, placesOf(app));
       // An app that a client subscribes to at this agent is in demand, whatever the regions have reported.
-      if (!isServedElsewhere && !unhealthy.has(app))
-        apps.push(view.isSubscribed(app) ? { ...emptied, inDemand: true } : emptied);
+      if (emptied !== undefined) apps.push(view.isSubscribed(app) ? { ...emptied, inDemand: true } : emptied);
     });
     apps.sort(byUrgency);
     const summary = { ...summariseEmptied(apps), isWhole, unchecked };

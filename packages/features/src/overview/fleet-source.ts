@@ -6,6 +6,7 @@
 import type { AppPlace } from "@patina/health";
 import type { GlobalContext } from "../context.js";
 import type { ClusterReport, RegionOverview } from "../overview-documents.js";
+import type { FleetLocalApps } from "./fleet-local-apps.js";
 
 /** Which regions run each app. */
 export interface AppMap {
@@ -20,6 +21,7 @@ export interface AppMap {
 /** Of the inherited fields, `agents` sends requests to a region, and `index` says whether `map` has fully loaded. */
 export interface FleetSource extends Pick<GlobalContext, "regions" | "agents" | "index"> {
   readonly map: AppMap;
+  readonly localApps: FleetLocalApps;
   /** The regions whose apps are in the map. */
   readonly indexedRegions: () => readonly string[];
   /** Returns what is known about a region without contacting it, such as the age of its last heartbeat. */

@@ -2,11 +2,12 @@
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { GlobalContext } from "../context.js";
+import { FleetLocalApps } from "./fleet-local-apps.js";
 import type { FleetSource } from "./fleet-source.js";
 import type { Overview } from "./overview.js";
 
 export function routerSource(
-  { memoryIndex, regions, agents, index }: GlobalContext,
+  { daemon, memoryIndex, regions, agents, index }: GlobalContext,
   ownOverview: Overview,
 ): FleetSource {
   return {
@@ -14,6 +15,7 @@ export function routerSource(
     agents,
     index,
     map: memoryIndex.fib,
+    localApps: new FleetLocalApps(daemon),
     // The regions whose apps are in `map`.
     indexedRegions: () => regions().filter((region) => memoryIndex.regions.has(region)),
     knownStateOf(region) {

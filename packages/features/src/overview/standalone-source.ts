@@ -7,6 +7,7 @@ import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { StandaloneRegion } from "../context.js";
+import { FleetLocalApps } from "./fleet-local-apps.js";
 import type { FleetSource } from "./fleet-source.js";
 import { RegionMap } from "./region-map.js";
 
@@ -21,6 +22,7 @@ export function standaloneSource(
   const self = new PatinaClient(daemon.apiUrl, { timeoutMs: TIMEOUT_MS });
   return {
     map,
+    localApps: new FleetLocalApps(daemon),
     regions: () => [region],
     indexedRegions: () => [region],
     agents: { isLost: () => false, ask: async (_, request) => request(self) },
@@ -48,6 +50,13 @@ export function standaloneSource(
       standalone: true,
     }),
     // There are no routers, so their report is empty.
-    routers: async () => ({ by: "", workers: {}, unwell: [], notices: [], checkpoints: null }),
+    routers: async () => ({
+      by: "",
+      workers: {},
+      unwell: [],
+      notices: [],
+      checkpoints: null,
+      beforeLocalApps: { count: 0, names: [] },
+    }),
   };
 }

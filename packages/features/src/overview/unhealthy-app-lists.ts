@@ -11,7 +11,7 @@ import { CachedRequest } from "./latest.js";
 import { COUNT_EVERY_MS, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
 import { UnreachableApps } from "./unreachable-apps.js";
 
-export interface AppListSource extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
+export interface AppListSource extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index" | "localApps"> {
   /** Whether the region is unreachable. */
   readonly isSilent: (region: string) => Promise<boolean>;
 }
@@ -40,6 +40,7 @@ export class UnhealthyAppLists {
       if (await isUnreachable(region)) unreachable.push(region);
       else await refreshed;
       const recentList = response.ageMs < RECENT_MS ? response.last?.value : undefined;
+      if (recentList?.localApps !== undefined) this.#source.localApps.remember(region, recentList.localApps.patterns);
       return [region, recentList] as const;
     });
     const reportedLists = await Promise.all(requests);

@@ -2,7 +2,16 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT, messageOf } from "@patina/base";
 import { type Answer, API, HEALTH_FILTERS, HEALTH_GROUPS } from "@patina/contract";
-import { ago, type AppState, causeText, changedText, healthyText, shellWord, uncheckedText } from "@patina/health";
+import {
+  ago,
+  type AppState,
+  causeText,
+  changedText,
+  healthyText,
+  shellWord,
+  uncheckedText,
+  whereEmptied,
+} from "@patina/health";
 import { agentsOf, bestQueryTargets, findFleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../../colours.js";
@@ -147,17 +156,20 @@ function warnIfIncomplete({ hurt: { uncounted, emptied } }: Page, health: string
 
 function rowOf({ app, regions, health, emptied }: Page["apps"][number]): string[] {
   const places = regions.map(({ region, class: cls }) => (cls === "serving" ? region : `${region} (${cls})`));
-  if (emptied !== undefined)
-    return [app, places.join(" "), `${pc.yellow("no endpoints")}: ${changedText(emptied)} ${ago(emptied.agoMs)}`];
+  const where = places.join(" ") + (regions.some(({ local }) => local === true) ? pc.dim(", local") : "");
+  const loss =
+    emptied && `${pc.yellow(`no endpoints${whereEmptied(emptied)}`)}: ${changedText(emptied)} ${ago(emptied.agoMs)}`;
   const causes = regions.flatMap(({ region, cause }) =>
     cause === undefined ? [] : `in ${region}, ${causeText(cause)}`,
   );
   const counts = regions.flatMap(({ region, cause, machines }) =>
     cause === undefined && machines !== undefined ? `${healthyText(machines)} in ${region}` : [],
   );
-  const details = [...causes, ...counts].join("; ");
-  if (details === "") return [app, places.join(" "), COLOURS[health](health)];
-  return [app, places.join(" "), health === "healthy" ? pc.yellow(details) : `${COLOURS[health](health)}: ${details}`];
+  // Only a local app can be emptied in one region, and unhealthy in another.
+  if (loss !== undefined && causes.length === 0) return [app, where, loss];
+  const details = [...causes, ...counts, ...(loss === undefined ? [] : [loss])].join("; ");
+  if (details === "") return [app, where, COLOURS[health](health)];
+  return [app, where, health === "healthy" ? pc.yellow(details) : `${COLOURS[health](health)}: ${details}`];
 }
 
 const COUNT_TIMEOUT_MS = 3000;

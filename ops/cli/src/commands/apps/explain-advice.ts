@@ -8,18 +8,94 @@
  * A stored weight of zero is pointed out before these steps. It is not a fault, because it may mean "not set".
  */
 import { printable } from "@patina/base";
-import { type Endpoint, WEIGHTS } from "@patina/endpoints";
+import { DEPLOY_PAUSE_MS, type Endpoint, WEIGHTS } from "@patina/endpoints";
 import { causeText, count, shellWord } from "@patina/health";
-import type { ExplainFacts } from "./explain-facts.js";
-import { type Disruption, disruptionIn, type NextStep } from "./explain-undo.js";
+import type { ExplainFacts, LocalLookup } from "./explain-facts.js";
+import { type Disruption, disruptionIn, type NextStep, RECENT_MS } from "./explain-undo.js";
 
 export interface Advice extends Verdict {
   readonly next: readonly NextStep[];
 }
 
 const CHECK_FLEET: NextStep = { advice: "See which part of the fleet has failed.", command: "patina status" };
+const CHECK_RULE: NextStep = { advice: "See which clusters or agents lack the rule.", command: "patina status" };
 
 export function adviseOn(facts: ExplainFacts, nowMs: number, tag?: string): Advice {
+  const { state, summary, next } =
+    facts.local === undefined ? diagnose(facts, nowMs, tag) : diagnoseLocalApp(facts, facts.local, nowMs, tag);
+  return {
+    state,
+    summary,
+    next: [...zeroWeightSteps(facts), ...(next.length > 0 ? next : [generalStep(facts, state)])],
+  };
+}
+
+const WORST_FIRST: readonly Verdict["state"][] = ["down", "empty", "unknown", "degraded", "up", "absent"];
+
+/** Judges a local app in each region by itself, and gives each region a line, beginning with the worst. */
+function diagnoseLocalApp(
+  facts: ExplainFacts,
+  lookups: readonly LocalLookup[],
+  nowMs: number,
+  tag: string | undefined,
+): Advice {
+  const app = printable(facts.app);
+  // A region that the app has left long ago is no part of the current trouble.
+  const isCurrent = ({ region }: LocalLookup): boolean =>
+    !facts.regions.some((it) => it.region === region && it.says?.machines === 0) ||
+    facts.history.changes.some((it) => it.region === region && nowMs - Date.parse(it.at) <= RECENT_MS);
+  const current = (lookups.some(isCurrent) ? lookups.filter(isCurrent) : lookups).map((it) =>
+    diagnoseInRegion(facts, it, nowMs, tag),
+  );
+  const parts = current.toSorted((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
+  const [worst = diagnose(facts, nowMs, tag), ...others] = parts;
+  const lacking = facts.regions.filter(({ says }) => says !== null && says.local !== true).map(({ region }) => region);
+  const rule =
+    lacking.length === 0
+      ? `${app} is a local app, so clients get only their own region's endpoints.`
+      : `${app} is declared local, but clients in ${shortList(lacking)} can still get other regions' endpoints.`;
+  const steps = [worst, ...others].flatMap(({ next }) => next);
+  return {
+    state: worst.state,
+    summary: [...[worst, ...others].map(({ summary }) => summary), rule].join("\n"),
+    next: withoutDuplicates(lacking.length === 0 ? steps : [...steps, CHECK_RULE]),
+  };
+}
+
+function diagnoseInRegion(
+  facts: ExplainFacts,
+  { region, ...lookup }: LocalLookup,
+  nowMs: number,
+  tag: string | undefined,
+): Advice {
+  const app = printable(facts.app);
+  const regions = facts.regions.filter((it) => it.region === region);
+  const { state, summary, next } = diagnose({ ...facts, ...lookup, regions }, nowMs, tag);
+  if (state === "absent")
+    return { state: "empty", summary: `For clients in ${region}, ${app} has no endpoints.`, next };
+  const move = state === "empty" && tag === undefined ? moveBackStep(facts, region) : undefined;
+  return { state, summary: `For clients in ${region}, ${summary}`, next: move === undefined ? next : [move] };
+}
+
+/** An undo leaves a moved machine alone, so it cannot bring back a region's last one. */
+function moveBackStep({ history: { changes } }: ExplainFacts, region: string): NextStep | undefined {
+  const last = changes.find((it) => it.region === region);
+  if (last?.to !== null) return undefined;
+  const arrival = changes.find(
+    (it) =>
+      it.id === last.id &&
+      it.region !== region &&
+      it.from === null &&
+      Math.abs(Date.parse(it.at) - Date.parse(last.at)) <= DEPLOY_PAUSE_MS,
+  );
+  if (arrival === undefined) return undefined;
+  return {
+    advice: `${printable(last.id)} has moved to ${arrival.region}. Move it back, or start another machine in ${region}.`,
+  };
+}
+
+/** Returns the verdict with the remedies and undos, of which there may be none. */
+function diagnose(facts: ExplainFacts, nowMs: number, tag: string | undefined): Advice {
   const faults = machineFaults(facts);
   const disruptions = facts.regions.flatMap((it) => disruptionIn(facts, it, nowMs) ?? []);
   const { state, summary } = judgeApp(facts, faults, disruptions, tag);
@@ -33,9 +109,7 @@ export function adviseOn(facts: ExplainFacts, nowMs: number, tag?: string): Advi
   const hasLostAllEndpoints = state === "empty" && tag === undefined;
   const undos = disruptions.filter(({ isSuspect }) => isSuspect || hasLostAllEndpoints).map(({ undo }) => undo);
 
-  const next = [...withoutDuplicates(remedies).slice(0, NAMED_MAX), ...undos];
-  if (next.length === 0) next.push(generalStep(facts, state));
-  return { state, summary, next: [...zeroWeightSteps(facts), ...next] };
+  return { state, summary, next: [...withoutDuplicates(remedies).slice(0, NAMED_MAX), ...undos] };
 }
 
 function zeroWeightSteps({ regions, endpoints }: ExplainFacts): NextStep[] {

@@ -6,10 +6,10 @@
  * if the fleet is standalone and has none.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, appNameProblem, asAppError, messageOf } from "@patina/base";
+import { AppError, appNameProblem, asAppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
-import { type Endpoint, type History, mergeHistories } from "@patina/endpoints";
-import { findRouter, type Fleet } from "@patina/operator";
+import { CALLER_UNKNOWN, type Endpoint, type History, mergeHistories } from "@patina/endpoints";
+import { findRouter, type Fleet, mapLimited } from "@patina/operator";
 import { note } from "../../output.js";
 import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.js";
 import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.js";
@@ -21,6 +21,15 @@ export interface ExplainFacts extends Explanation {
   readonly endpoints: readonly Endpoint[];
   readonly history: History;
   readonly answered_by: "router" | "worker";
+  /**
+   * Only for a local app: what a lookup returns to the clients of each region that is explained. That is the region in
+   * `--near`, or else every region that has or recently had the app.
+   */
+  readonly local?: readonly LocalLookup[];
+}
+
+export interface LocalLookup extends Pick<ExplainFacts, "verdict" | "endpoints"> {
+  readonly region: string;
 }
 
 export interface ExplainQuestion {
@@ -45,7 +54,62 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
   if (partialViewError !== undefined)
     note(`Only the machines of this worker's region are explained, because ${partialViewError.message}.`);
   const answeredBy = kind === "routers" ? "router" : "worker";
-  return { ...explanation, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
+  const facts = { ...explanation, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy } as const;
+  const isLocal = list?.local === true || explanation.regions.some(({ says }) => says?.local === true);
+  return isLocal && hasList ? withLocalLookups(facts, resolving, { near, tag }) : facts;
+}
+
+/** Replaces the plain lookup, which a router cannot answer for a local app, with one for each region's clients. */
+async function withLocalLookups(
+  facts: ExplainFacts,
+  { agent, fallbackByRegion }: ResolvingAgent,
+  { near, tag }: ExplainQuestion,
+): Promise<ExplainFacts> {
+  const isRegionNamed = [...facts.regions.map(({ region }) => region), ...facts.router.asks].includes(near ?? "");
+  if (near !== undefined && !isRegionNamed)
+    note(
+      `${printable(near)} names no region that can be explained here, so the local app is explained for each region.`,
+    );
+  const regions = near !== undefined && isRegionNamed ? [near] : regionsWithTraces(facts);
+  const local = await mapLimited(regions, async (region): Promise<LocalLookup> => {
+    // Without routers, only a region's own worker knows what its clients get.
+    const worker = fallbackByRegion?.get(region);
+    if (worker instanceof AppError) {
+      const verdict = { result: "unknown", complete: false, missing: [{ region, reason: worker.message }] } as const;
+      return { region, verdict, endpoints: [] };
+    }
+    const client = worker ?? agent;
+    const request = { path: { app: facts.app }, query: { near: region, tag }, timeoutMs: TIMEOUT_MS };
+    const { result, complete, missing = [], endpoints = [] } = await client.call(API.getEndpoints, request);
+    const isHere = (it: { readonly region: string }): boolean => it.region === region;
+    return {
+      region,
+      verdict: { result, complete, missing: missing.filter(isHere) },
+      endpoints: endpoints.filter(isHere),
+    };
+  });
+  return {
+    ...facts,
+    verdict: combinedVerdict(local.length === 0 ? [facts] : local),
+    endpoints: local.flatMap(({ endpoints }) => endpoints),
+    shares: isRegionNamed ? facts.shares : undefined,
+    local,
+  };
+}
+
+/** A router's remark that it lacks the caller's region is left out, because that is no fault. */
+function combinedVerdict(lookups: readonly Pick<ExplainFacts, "verdict">[]): ExplainFacts["verdict"] {
+  const verdicts = lookups.map(({ verdict }) => verdict);
+  const result = (["found", "unknown"] as const).find((it) => verdicts.some((one) => one.result === it)) ?? "absent";
+  const missing = verdicts.flatMap((it) => it.missing).filter(({ region }) => region !== CALLER_UNKNOWN.region);
+  return { result, complete: verdicts.every(({ complete }) => complete), missing };
+}
+
+/** The regions in which the app has machines, an entry in the index, or a history. */
+function regionsWithTraces({ regions, router, history, endpoints }: ExplainFacts): string[] {
+  const withMachines = regions.filter(({ says }) => (says?.machines ?? 0) > 0);
+  const traces = [...withMachines, ...router.map, ...history.changes, ...endpoints];
+  return [...new Set(traces.map(({ region }) => region))].sort();
 }
 
 /**

@@ -34,7 +34,7 @@ export interface Disruption {
  * How long a change counts as recent. An older change is unlikely to have caused the current problem. The region may
  * also soon forget when the rows of such a change were deleted.
  */
-const RECENT_MS = 3_600_000;
+export const RECENT_MS = 3_600_000;
 
 /** Returns the region's last disruption, if any. `report` is what the region says about the app's current state. */
 export function disruptionIn(

@@ -24,7 +24,7 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
   )
     .option(
       "--near <place>",
-      "show the result for a client in this region, or at `lat,lon` (default: the router's location)",
+      "show the result for a client in this region, or at `lat,lon` (default: the router's location, or each region for a local app)",
     )
     .option("--tag <tag>", "show the result for a client that filters by this tag")
     .option("--verbose", "show more machines, and the app's path through the global index")

@@ -20,6 +20,7 @@ import {
   withDryRunAndForce,
 } from "../../steps/drain-effect.js";
 import { drainAndWaitIfAsked, wellConnectedAgent, type WaitFlags, withWait } from "../../steps/draining.js";
+import { localAppsAt } from "../../steps/local-app-losses.js";
 
 type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 
@@ -27,7 +28,7 @@ type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {
-  const forceHelp = "drain even if some apps run nowhere else, and skip the countdown on a terminal";
+  const forceHelp = "drain even if some apps are local or run nowhere else, and skip the countdown on a terminal";
   withDryRunAndForce(withAuditLogging(withWait(withCommon(withRegion(region.command("drain"))))), forceHelp)
     .description("send a region's traffic to the other regions")
     .action(passRegionTo(drain));
@@ -41,7 +42,8 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   const agent = await wellConnectedAgent(fleet, region);
   const { apps } = await agent.call(API.listRegionApps, { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
-  const effect = await predictDrainEffect(async () => findFleetAgent(fleet), names, { region });
+  const sources = { find: async () => findFleetAgent(fleet), localApps: [await localAppsAt(agent)] };
+  const effect = await predictDrainEffect(sources, names, { region });
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   if (options.force !== true) assertAppsRunElsewhere(region, effect);
   await warnOfLosses(options, { region }, effect);
@@ -56,8 +58,11 @@ function assertAppsRunElsewhere(region: string, effect: Effect): void {
     throw new AppError("agent-unreachable", message, {
       hint: "Check `patina status`, and that you have a credential for the global tier. Or add --force.",
     });
+  const hasLocalApp = effect.local_apps?.some((it) => it.stranded_in.length > 0) === true;
   throw new AppError("bad-request", message, {
-    hint: "Start such apps in another region first, or add --force to leave them without endpoints.",
+    hint: hasLocalApp
+      ? `No other region can serve a local app to clients in ${region}. Add --force to leave these apps without endpoints.`
+      : "Start such apps in another region first, or add --force to leave them without endpoints.",
   });
 }
 

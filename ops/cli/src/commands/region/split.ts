@@ -35,13 +35,14 @@ import { collect, type CommonOptions, loadFleet, withCommon } from "../../option
 import { passRegionTo, withRegion } from "../../options/region-option.js";
 import { counted, note, print } from "../../output.js";
 import { wellConnectedAgent } from "../../steps/draining.js";
+import { assertLossesConfirmed, LOSING_LOCAL_APPS, lossesOfSplit } from "../../steps/local-app-losses.js";
 import { revokeHost } from "../../steps/revoking.js";
 import type { BundleFlags } from "../fleet/delivery.js";
 import { ignoreUnknownMember } from "../workers/find-worker.js";
 
 export function addRegionSplit(region: Command): void {
   const command = withRegion(region.command("split"), { help: "the workers' old region" });
-  withDestructiveOptions(withJoinBundleOptions(withCommon(command)))
+  withDestructiveOptions(withJoinBundleOptions(withCommon(command)), { alsoConfirms: LOSING_LOCAL_APPS })
     .description(
       "transfer workers and their machines to another region; run it with --worker, and again without it once the workers have joined",
     )
@@ -103,7 +104,9 @@ async function prepare(split: Split, workers: readonly string[]): Promise<void> 
     plan.push(
       `each host keeps the key and credentials for the store of ${from}, so replace those credentials after the split`,
     );
-  if (!(await confirmOrReportDryRun(flags, plan))) return;
+  const losses = await lossesOfSplit({ ...split, source: agent, workers }, "preparing");
+  assertLossesConfirmed(losses, flags);
+  if (!(await confirmOrReportDryRun(flags, [...plan, ...losses]))) return;
 
   for (const name of workers) await agent.call(API.awaitTransfer, { path: { name } });
   const movingHosts = hostsOfBothRegions
@@ -164,7 +167,10 @@ async function finishSplit(initialSplit: Split): Promise<void> {
   const toEvict = await workersToEvict(source, workers);
   const allMachines = [...idsByWorker].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
 
-  const shouldProceed = await confirmUnlessDryRun(flags, planLines(split, idsByWorker, toEvict));
+  const withMachines = [...new Set(allMachines.map(({ worker }) => worker))];
+  const losses = await lossesOfSplit({ ...split, source, workers: withMachines }, "joined");
+  assertLossesConfirmed(losses, flags);
+  const shouldProceed = await confirmUnlessDryRun(flags, [...planLines(split, idsByWorker, toEvict), ...losses]);
   if (shouldProceed) {
     const auditEvent = new CommandAuditEvent(fleet, from, "split", `to ${to}`);
     await auditEvent.begin("Each machine is listed in one of the regions. Run the command again to move the rest.");

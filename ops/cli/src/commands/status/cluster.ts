@@ -6,7 +6,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type ClusterFacts, routerHostsAmong, shellWord } from "@patina/health";
+import { agentsBeforeLocalApps, type ClusterFacts, routerHostsAmong, shellWord } from "@patina/health";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, rankByFitness } from "@patina/operator";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
@@ -72,12 +72,13 @@ export async function gatherClusterStatus(
   const isAnyDown = reportedDown !== "none" || up.length < agents.length;
 
   // Ask the responding agents for details. If an agent is down, also read the backup store, which may hold the reason.
-  const [apps, backupAtAgents, memberFacts, storeResult, pendingRestore] = await Promise.all([
+  const [apps, backupAtAgents, memberFacts, storeResult, pendingRestore, localAppFacts] = await Promise.all([
     countApps(cluster, up),
     fetchBackupState(up),
     membershipFacts(cluster, up, fleet.global),
     isAnyDown ? readStoreFacts(fleet, cluster, isAllDown) : undefined,
     up[0] === undefined ? undefined : pendingRestoreAt(up[0].api),
+    fetchLocalAppFacts(probed),
   ]);
   const { ageMs: checkpointAgeInStoreMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
 
@@ -99,6 +100,7 @@ export async function gatherClusterStatus(
     ...backupAtAgents,
     ...memberFacts,
     ...storeFacts,
+    ...localAppFacts,
     pendingRestore,
     isSwitching: probed.some(({ readiness }) => readiness?.restore !== undefined),
     ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings),
@@ -185,6 +187,29 @@ async function fetchBackupState(agents: readonly FleetAgent[]): Promise<Pick<Clu
     return { backup: { ageMs: answer.ageMs ?? ageMs, waitingMs: answer.waitingMs } };
   }
   return { refusal };
+}
+
+/**
+ * Reads the cluster's record of local apps from a ready agent, because any other may have an outdated record. The record
+ * stays unknown if no such agent responds.
+ */
+async function fetchLocalAppFacts(
+  probed: readonly AgentState[],
+): Promise<Pick<ClusterFacts, "localApps" | "beforeLocalApps">> {
+  const agents = probed.map(({ agent: name, fleetAgent: { api }, readiness }) => ({
+    name,
+    api,
+    isReady: readiness?.ready === true,
+    version: readiness?.version,
+  }));
+  const beforeLocalApps = agentsBeforeLocalApps(agents);
+  const able = agents.filter((it) => it.isReady && agentsBeforeLocalApps([it]).count === 0);
+  for (const { api } of able.slice(0, COMPARED_MAX)) {
+    const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+    const localApps = await client.call(API.getLocalApps, { query: { changing: true } }).catch(() => undefined);
+    if (localApps !== undefined) return { localApps, beforeLocalApps };
+  }
+  return { beforeLocalApps };
 }
 
 type Members = Answer<typeof API.listMembers>;

@@ -161,6 +161,8 @@ function mergeFacts(direct: ClusterFacts, indirect: ClusterFacts | undefined): C
     // This command has not probed every agent, so `agents` may leave out healthy ones.
     isAllAsked: false,
     backup: direct.backup ?? indirect?.backup,
+    localApps: direct.localApps ?? indirect?.localApps,
+    beforeLocalApps: indirect?.beforeLocalApps ?? direct.beforeLocalApps,
     waiting,
     storeFailure: waiting === undefined ? direct.storeFailure : undefined,
   };

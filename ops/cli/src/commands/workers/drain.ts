@@ -17,6 +17,7 @@ import { type CommonOptions, loadFleet } from "../../options/options.js";
 import { print } from "../../output.js";
 import { type EffectFlags, predictDrainEffect, printEffect, warnOfLosses } from "../../steps/drain-effect.js";
 import { drainAndWaitIfAsked, type WaitFlags } from "../../steps/draining.js";
+import { localAppsAt } from "../../steps/local-app-losses.js";
 import { findWorker } from "./find-worker.js";
 
 interface Flags extends CommonOptions {
@@ -41,10 +42,8 @@ export async function drain(name: string | undefined, options: DrainFlags): Prom
   const fleet = await loadFleet(options);
   const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
   // Without routers, a worker can still check the apps that have other machines in its region.
-  const effect = await predictDrainEffect(async () => findFleetAgent(fleet).catch(() => client), apps, {
-    region,
-    worker,
-  });
+  const find = async () => findFleetAgent(fleet).catch(() => client);
+  const effect = await predictDrainEffect({ find, localApps: [await localAppsAt(client)] }, apps, { region, worker });
   if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
   await warnOfLosses(options, { region, worker }, effect);
   const state = await drainAndWaitIfAsked(
@@ -66,7 +65,8 @@ async function drainSelf(options: DrainFlags): Promise<void> {
       worker,
       apps = [],
     } = await localClient.call(API.getWorker, { path: { name }, query: { apps: true } });
-    const effect = await predictDrainEffect(async () => localClient, apps, { region, worker });
+    const sources = { find: async () => localClient, localApps: [await localAppsAt(localClient)] };
+    const effect = await predictDrainEffect(sources, apps, { region, worker });
     if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
     setTargetFleet("the one that this host belongs to");
     await warnOfLosses(options, { region, worker }, effect);

@@ -27,6 +27,7 @@ import { type CommonOptions, loadFleet } from "../../options/options.js";
 import { globalOption } from "../../options/region-option.js";
 import { counted, note, print } from "../../output.js";
 import { predictDrainEffect, strandedTexts } from "../../steps/drain-effect.js";
+import { localAppsAt } from "../../steps/local-app-losses.js";
 import { revokedText, revokeHost } from "../../steps/revoking.js";
 import { ignoreUnknownMember } from "./find-worker.js";
 import { findHostToRemove, type Host, isAnyUpFor } from "./host-to-remove.js";
@@ -189,6 +190,12 @@ async function lastMachineWarnings(fleet: Fleet, hosts: readonly Host[], flags: 
   );
   const apps = new Set(reports.flatMap((report) => report?.apps ?? []));
   const targets = workers.map(({ name, cluster }) => ({ region: cluster, worker: name }));
-  const effect = await predictDrainEffect(async () => findFleetAgent(fleet), [...apps], ...targets);
+  const agentByRegion = new Map(workers.flatMap(({ cluster, client }) => (client ? [[cluster, client]] : [])));
+  const localApps = await mapLimited([...agentByRegion.values()], localAppsAt);
+  const effect = await predictDrainEffect(
+    { find: async () => findFleetAgent(fleet), localApps },
+    [...apps],
+    ...targets,
+  );
   return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
 }

@@ -36,6 +36,8 @@ export function AppHeadline(props: {
   // A name in parentheses stands for regions that the agent cannot name, and that may not exist.
   const namedGaps = missing.map(({ region }) => region).filter((region) => !region.startsWith("("));
   const isDown = appHealth?.health === "down";
+  const isLocal = answer.local === true || appHealth?.regions.some(({ local }) => local === true) === true;
+  const emptiedIn = appHealth?.emptied?.localIn?.map((region) => ({ region })) ?? [];
   const isUnhealthy = isDown || unhealthy.length > 0;
   const hasNoEndpoints = result === "absent" || serving.length === 0 || endpoints?.length === 0;
   const isNoneStarted = machines.length > 0 && machines.every(({ tone }) => tone === "idle");
@@ -43,28 +45,30 @@ export function AppHeadline(props: {
   const chooseTone = (): Tone => {
     if (isDown) return APP_TONES.down;
     if (isUnhealthy) return APP_TONES.degraded;
-    if (hasNoEndpoints) return "warn";
+    if (hasNoEndpoints || emptiedIn.length > 0) return "warn";
     return missing.length > 0 || unavailable.length > 0 || doubted.length > 0 ? "warn" : "good";
   };
   const chooseTitle = (): string => {
-    if (isDown) return `${app} is down`;
+    if (isDown && !(isLocal && serving.length > 0)) return `${app} is down`;
     if (isUnhealthy) return `${app} is down in ${regionListText(unhealthy)}, and runs in ${regionListText(serving)}`;
     if (result === "absent") return `${app} has no machines in any region`;
     if (result === "unknown") return `The state of ${app} is unknown`;
     if (hasNoEndpoints) return `${app} has no endpoints`;
+    if (emptiedIn.length > 0) return `${app} has no endpoints in ${regionListText(emptiedIn)}`;
     if (mostlyFailing.length > 0) return `${app} is partly failing in ${regionListText(mostlyFailing)}`;
     return `${app} runs in ${regionListText(serving)}`;
   };
   return (
     <Headline tone={chooseTone()} title={chooseTitle()}>
       {unhealthy.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
-      {endpoints !== undefined && endpointsText(endpoints.length, isDown)}
+      {isLocal && `${app} is a local app, so proxies get only their own region's endpoints${countsByRegion(answer)}. `}
+      {!isLocal && endpoints !== undefined && endpointsText(endpoints.length, isDown)}
       {doubted.length > 0 && `That includes ${count(doubted.length, "endpoint")} whose worker is unreachable. `}
       {unavailable.length > 0 && unavailableText(unavailable.length)}
       {isNoneStarted && "None of its machines is started. "}
       {missing.length > 0 &&
         `The list may be incomplete${namedGaps.length > 0 ? ` for ${namedGaps.join(", ")}` : ""}. `}
-      {(isUnhealthy || hasNoEndpoints || mostlyFailing.length > 0 || doubted.length > 0) && (
+      {(isUnhealthy || hasNoEndpoints || [...emptiedIn, ...mostlyFailing, ...doubted].length > 0) && (
         <span class="line">
           For the cause and the next step, run <code>{explainCommand(app)}</code>.
         </span>
@@ -88,6 +92,13 @@ function regionListText(regions: readonly { readonly region: string }[]): string
 function endpointsText(endpoints: number, isDown: boolean): string {
   const caveat = isDown && endpoints > 0 ? " that may still be running" : "";
   return `Proxies get ${count(endpoints, "endpoint")}${caveat}. `;
+}
+
+/** For example, `: 2 in fra, 0 in iad`. A long list is left to the regions' cards. */
+function countsByRegion({ regions, endpoints }: PlacementAnswer): string {
+  if (endpoints === undefined || regions.length === 0 || regions.length > REGIONS_NAMED_MAX) return "";
+  const names = regions.map(({ region }) => region).sort();
+  return `: ${names.map((name) => `${endpoints.filter(({ region }) => region === name).length} in ${name}`).join(", ")}`;
 }
 
 function unavailableText(machines: number): string {

@@ -2,7 +2,7 @@
  * The dashboard's list of apps with their health, worst first. It appears on the fleet view and in search results.
  * Searching, filtering and paging all happen on the router, so the list works even for a million apps.
  */
-import { causeText, healthyText } from "@patina/health";
+import { causeText, healthyText, whereEmptied } from "@patina/health";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
@@ -74,7 +74,7 @@ function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["app
     if (cause !== undefined || machines === undefined) return [];
     return regions.length === 1 ? healthyText(machines) : `${healthyText(machines)} in ${region}`;
   });
-  const showsState = health === "healthy" ? counts.length === 0 : health !== "standby";
+  const showsState = health === "healthy" ? counts.length === 0 && !emptied : health !== "standby";
   return (
     <li>
       <a data-row href={appPath(app)}>
@@ -90,11 +90,9 @@ function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["app
         ),
       )}
       {regions.length > REGIONS_SHOWN && <span class="chip">+{regions.length - REGIONS_SHOWN}</span>}
-      {emptied ? (
-        <Badge tone="warn" word="no endpoints" />
-      ) : (
-        showsState && <Badge tone={APP_TONES[health]} word={health} />
-      )}
+      {regions.some(({ local }) => local === true) && <Badge tone="idle" word="local" />}
+      {showsState && <Badge tone={APP_TONES[health]} word={health} />}
+      {emptied && <Badge tone="warn" word={`no endpoints${whereEmptied(emptied)}`} />}
       {counts.slice(0, REGIONS_SHOWN).map((word) => (
         <Badge tone="warn" word={word} />
       ))}

@@ -22,6 +22,7 @@ import type { Tone } from "./tones.js";
 export type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
 export type PlacementAnswer = Pick<Placement, "endpoints"> & {
   readonly result: "found" | "absent" | "unknown";
+  readonly local?: true;
   readonly regions: readonly Region[];
   readonly missing: readonly { readonly region: string }[];
 };

@@ -12,12 +12,23 @@ import { MachineTable } from "./app-machine-table.js";
 import { machinesIn, type PlacementAnswer } from "./app-machines.js";
 import { RegionCard } from "./app-region-card.js";
 import { AppShares, useShares } from "./app-shares.js";
-import { usePolled } from "./data.js";
+import { type Polled, usePolled } from "./data.js";
 import { Waiting } from "./parts.js";
 import { TONE_ORDER } from "./tones.js";
 
+/** A router gives a local app's endpoints only to a request that names their regions, so that takes a second request. */
+function usePlacement(app: string, fleet: FleetOverview): Polled<PlacementAnswer> {
+  const path = `/v1/apps/${encodeURIComponent(app)}/placement?everywhere=true`;
+  const plain = usePolled<PlacementAnswer>(path, 1000);
+  const isLocal = plain.data?.local === true;
+  const regions = plain.data?.regions.length ? plain.data.regions : fleet.regions;
+  const names = regions.map(({ region }) => region).sort();
+  const widened = usePolled<PlacementAnswer>(isLocal ? `${path}&regions=${names.join()}` : undefined, 1000);
+  return isLocal ? widened : plain;
+}
+
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
-  const polled = usePolled<PlacementAnswer>(`/v1/apps/${encodeURIComponent(app)}/placement?everywhere=true`, 1000);
+  const polled = usePlacement(app, fleet);
   // `appHealth` has the app's overall health, and a `cause` for each region in which it is unhealthy.
   const [appHealth] =
     usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];

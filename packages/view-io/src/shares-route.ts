@@ -13,6 +13,7 @@ import { snapshotWhenLoaded } from "./settled.js";
 
 const LISTED_MACHINES_MAX = 100;
 const NONE_TAGGED = "none of its healthy machines has this tag";
+const OWN_REGION = "the app is local, and this is the client's region";
 
 export function addSharesRoute(
   app: Hono,
@@ -35,7 +36,11 @@ export function addSharesRoute(
     // The list is truncated, so it starts with one example of each combination of region and weight.
     const oneOfEach = new Map(allMachines.map((it) => [`${it.region} ${it.weight}`, it]));
     // If the client has asked for tags, "no machine is healthy" (`none-passes`) refers only to the tagged machines.
-    const texts = tags.length === 0 ? SHARE_TEXTS : { ...SHARE_TEXTS, "none-passes": NONE_TAGGED };
+    const texts = {
+      ...SHARE_TEXTS,
+      ...(tags.length > 0 && { "none-passes": NONE_TAGGED }),
+      ...(local && { nearest: OWN_REGION }),
+    };
     return {
       app: name,
       result,

@@ -4,28 +4,25 @@
  * machine of `db` away leaves its clients without a database, although `db` keeps running.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, appNameProblem, asAppError, messageOf, printable } from "@patina/base";
+import { AppError, appNameProblem, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Endpoint, LocalApps } from "@patina/endpoints";
 import { localAppsCommand } from "@patina/health";
-import { findRegionAgent, findRouter, type Fleet, isDenied, isUnreachable, mapLimited } from "@patina/operator";
+import { findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/operator";
 import type { DestructiveFlags } from "../operations/destructive.js";
 
 export const LOSING_LOCAL_APPS = "continue even if a region would lack a local app";
 /** Listing can be slow, because a region may have a million apps. */
 const LIST_TIMEOUT_MS = 60_000;
 
-/**
- * Reads the record of the agent's cluster. An agent of 0.6.0 lacks the route, and treats no app as local. A caller who
- * may not read the record can at most preview a drain, and learns from each lookup whether its app is local.
- */
+/** Reads the record of the agent's cluster. An agent of 0.6.0 lacks the route, and treats no app as local. */
 export async function localAppsAt(agent: PatinaClient): Promise<LocalApps> {
-  try {
-    return new LocalApps((await agent.call(API.getLocalApps)).patterns);
-  } catch (thrown) {
-    if (isDenied(asAppError(thrown)) || messageOf(thrown).includes("no such route")) return new LocalApps();
-    throw thrown;
-  }
+  return new LocalApps((await agent.callIfRouteExists(API.getLocalApps))?.patterns);
+}
+
+/** A failed preview must not prevent a drain. Without the record, each lookup still says whether its app is local. */
+export async function localAppsForPreview(agent: PatinaClient): Promise<LocalApps> {
+  return localAppsAt(agent).catch(() => new LocalApps());
 }
 
 export interface Departure {

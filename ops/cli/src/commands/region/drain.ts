@@ -20,7 +20,7 @@ import {
   withDryRunAndForce,
 } from "../../steps/drain-effect.js";
 import { drainAndWaitIfAsked, wellConnectedAgent, type WaitFlags, withWait } from "../../steps/draining.js";
-import { localAppsAt } from "../../steps/local-app-losses.js";
+import { localAppsForPreview } from "../../steps/local-app-losses.js";
 
 type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 
@@ -42,7 +42,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   const agent = await wellConnectedAgent(fleet, region);
   const { apps } = await agent.call(API.listRegionApps, { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
-  const sources = { find: async () => findFleetAgent(fleet), localApps: [await localAppsAt(agent)] };
+  const sources = { find: async () => findFleetAgent(fleet), localApps: [await localAppsForPreview(agent)] };
   const effect = await predictDrainEffect(sources, names, { region });
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   if (options.force !== true) assertAppsRunElsewhere(region, effect);

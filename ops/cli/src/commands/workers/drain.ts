@@ -17,7 +17,7 @@ import { type CommonOptions, loadFleet } from "../../options/options.js";
 import { print } from "../../output.js";
 import { type EffectFlags, predictDrainEffect, printEffect, warnOfLosses } from "../../steps/drain-effect.js";
 import { drainAndWaitIfAsked, type WaitFlags } from "../../steps/draining.js";
-import { localAppsAt } from "../../steps/local-app-losses.js";
+import { localAppsForPreview } from "../../steps/local-app-losses.js";
 import { findWorker } from "./find-worker.js";
 
 interface Flags extends CommonOptions {
@@ -43,7 +43,10 @@ export async function drain(name: string | undefined, options: DrainFlags): Prom
   const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
   // Without routers, a worker can still check the apps that have other machines in its region.
   const find = async () => findFleetAgent(fleet).catch(() => client);
-  const effect = await predictDrainEffect({ find, localApps: [await localAppsAt(client)] }, apps, { region, worker });
+  const effect = await predictDrainEffect({ find, localApps: [await localAppsForPreview(client)] }, apps, {
+    region,
+    worker,
+  });
   if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
   await warnOfLosses(options, { region, worker }, effect);
   const state = await drainAndWaitIfAsked(
@@ -65,7 +68,7 @@ async function drainSelf(options: DrainFlags): Promise<void> {
       worker,
       apps = [],
     } = await localClient.call(API.getWorker, { path: { name }, query: { apps: true } });
-    const sources = { find: async () => localClient, localApps: [await localAppsAt(localClient)] };
+    const sources = { find: async () => localClient, localApps: [await localAppsForPreview(localClient)] };
     const effect = await predictDrainEffect(sources, apps, { region, worker });
     if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
     setTargetFleet("the one that this host belongs to");

@@ -27,7 +27,7 @@ import { type CommonOptions, loadFleet } from "../../options/options.js";
 import { globalOption } from "../../options/region-option.js";
 import { counted, note, print } from "../../output.js";
 import { predictDrainEffect, strandedTexts } from "../../steps/drain-effect.js";
-import { localAppsAt } from "../../steps/local-app-losses.js";
+import { localAppsForPreview } from "../../steps/local-app-losses.js";
 import { revokedText, revokeHost } from "../../steps/revoking.js";
 import { ignoreUnknownMember } from "./find-worker.js";
 import { findHostToRemove, type Host, isAnyUpFor } from "./host-to-remove.js";
@@ -191,7 +191,7 @@ async function lastMachineWarnings(fleet: Fleet, hosts: readonly Host[], flags: 
   const apps = new Set(reports.flatMap((report) => report?.apps ?? []));
   const targets = workers.map(({ name, cluster }) => ({ region: cluster, worker: name }));
   const agentByRegion = new Map(workers.flatMap(({ cluster, client }) => (client ? [[cluster, client]] : [])));
-  const localApps = await mapLimited([...agentByRegion.values()], localAppsAt);
+  const localApps = await mapLimited([...agentByRegion.values()], localAppsForPreview);
   const effect = await predictDrainEffect(
     { find: async () => findFleetAgent(fleet), localApps },
     [...apps],

@@ -97,6 +97,18 @@ test("dig shows the router's reason", needs("dig"), async () => {
   expect(stdout).toMatch(/status: SERVFAIL[^]*EDE: 0 .*the app is local/);
 });
 
+test("another region's spelling of a local app hides no region's own from the DNS", async () => {
+  await put(iad, "Pg-cache");
+  await put(fra, "pg-cache");
+  await untilAll([overApi(iad, "pg-cache/endpoints?regions=fra")], "fra-1");
+  const names = [`pg-cache.${DNS_DOMAIN}`, "pg-cache.query.consul", `Pg-cache.${DNS_DOMAIN}`];
+  for (const host of [iad, fra]) {
+    const lookups = names.map((name) => overName(host, name));
+    await untilAll(lookups, host.name);
+    expect(await wrongNow(lookups, host.name)).toEqual([]);
+  }
+});
+
 test("bad patterns change nothing", async () => {
   const tooMany = Array.from({ length: 255 }, (_, n) => `app-${n}`);
   for (const body of [{}, { add: ["a,b"] }, { add: ["a"], remove: ["A"] }, { add: tooMany }])

@@ -205,8 +205,9 @@ class AppResolver {
     const lowerCaseSnapshot = this.view.poll(lowerName, need);
     // DNS ignores case, so `shop` may mean the app `Shop`. Wait until the view knows which spelling exists. It prefers
     // the query's exact spelling, then lower case, and then any other.
-    const app = this.view.appNamed(name, need);
-    if (app === undefined) return { kind: "pending", app: lowerName, need };
+    const preferred = this.view.appNamed(name, need);
+    if (preferred === undefined) return { kind: "pending", app: lowerName, need };
+    const app = this.#spellingInScope(preferred, lowerCaseSnapshot, scope, need);
     const snapshot = app === lowerName ? lowerCaseSnapshot : this.view.poll(app, need);
     // The result depends on two snapshots: `Shop`'s snapshot has the machines, and `shop`'s lists the spellings.
     this.consulted.push(...new Set([lowerCaseSnapshot, snapshot]));
@@ -220,6 +221,17 @@ class AppResolver {
     if (snapshot.isPending && !this.#canAnswerLocally(places, scope, movableTags))
       return { kind: "pending", app, need };
     return places.length > 0 ? { kind: "exists", places } : explainEmptyList(endpointList, lowerCaseSnapshot);
+  }
+
+  /** If a local app is `Db` in iad and `db` in fra, the name `db` must still find iad's app for a caller in iad. */
+  #spellingInScope(preferred: string, { placement, names }: AppSnapshot, scope: Scope, need: DetailLevel): string {
+    if (placement.local !== true || names?.others === undefined) return preferred;
+    const runsInScope = (app: string): boolean => {
+      const snapshot = this.view.poll(app, need);
+      this.consulted.push(snapshot);
+      return this.#listEndpoints(snapshot, scope, []).regions.length > 0;
+    };
+    return [...new Set([preferred, placement.app, ...names.others])].find(runsInScope) ?? preferred;
   }
 
   /** Returns how much of the app the view must subscribe to. */

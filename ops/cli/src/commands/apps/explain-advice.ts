@@ -49,7 +49,7 @@ function diagnoseLocalApp(
   );
   const parts = current.toSorted((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
   const [worst = diagnose(facts, nowMs, tag), ...others] = parts;
-  const lacking = facts.regions.filter(({ says }) => says !== null && says.local !== true).map(({ region }) => region);
+  const lacking = facts.regions.filter(lacksRule).map(({ region }) => region);
   const rule =
     lacking.length === 0
       ? `${app} is a local app, so clients get only their own region's endpoints.`
@@ -62,6 +62,10 @@ function diagnoseLocalApp(
   };
 }
 
+function lacksRule({ says }: ExplainFacts["regions"][number]): boolean {
+  return says !== null && says.local !== true;
+}
+
 function diagnoseInRegion(
   facts: ExplainFacts,
   { region, ...lookup }: LocalLookup,
@@ -71,10 +75,11 @@ function diagnoseInRegion(
   const app = printable(facts.app);
   const regions = facts.regions.filter((it) => it.region === region);
   const { state, summary, next } = diagnose({ ...facts, ...lookup, regions }, nowMs, tag);
-  if (state === "absent")
-    return { state: "empty", summary: `For clients in ${region}, ${app} has no endpoints.`, next };
+  // The clients of a region that lacks the rule may be getting other regions' machines.
+  const where = regions.some(lacksRule) ? `In ${region}` : `For clients in ${region}`;
+  if (state === "absent") return { state: "empty", summary: `${where}, ${app} has no endpoints.`, next };
   const move = state === "empty" && tag === undefined ? moveBackStep(facts, region) : undefined;
-  return { state, summary: `For clients in ${region}, ${summary}`, next: move === undefined ? next : [move] };
+  return { state, summary: `${where}, ${summary}`, next: move === undefined ? next : [move] };
 }
 
 /** An undo leaves a moved machine alone, so it cannot bring back a region's last one. */

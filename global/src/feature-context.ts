@@ -10,6 +10,7 @@ import type { Hono } from "hono";
 import type { PublisherAuth } from "./index/publisher-auth.js";
 import type { IndexLoader } from "./index/index-loader.js";
 import type { RouterStateFiles } from "./index/memory-index-files.js";
+import { watchRegionlessClients } from "./placement/regionless-clients.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 import { regionRequests } from "./regions/region-requests.js";
 
@@ -49,6 +50,7 @@ export function featureContext({
     agents: regionRequests(router.links),
     index: indexLoader,
     view: router.view,
+    onCallerUnknown: watchRegionlessClients(daemon),
     isSwitchedOff: (name) => files.switches.features.some((off) => off === name),
     onSwitched: (listener) => files.onSwitched(async () => listener()),
     followCatalog: catalogOnDemand(daemon, {

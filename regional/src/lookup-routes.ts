@@ -5,7 +5,7 @@
 import { type DirectRoute, problemResponse, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, INSTANCES_PAGE } from "@patina/contract";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { PLACEMENT_STATUS } from "@patina/view-io";
 import type { Context, Hono } from "hono";
@@ -64,11 +64,12 @@ export function addPlacementRoute(
     return hasWaited ? { ...placement, hasWaited: true } : placement;
   });
   return directPlacement(finder, {
-    // Clear an app's cached responses when the app changes, and all responses when `isWholeFleet` changes.
+    // Clear an app's cached responses when the app changes, and all responses when `isWholeFleet` or the local apps do.
     onChanged: (clearCached) => {
       appStates.onChanged(clearCached);
       const allApps = undefined;
       routers.onWholeFleetChanged(() => clearCached(allApps));
+      onLocalAppsChanged(daemon, () => clearCached(allApps));
     },
   });
 }

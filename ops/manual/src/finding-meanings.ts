@@ -44,6 +44,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "routers-in-one-region": "The fleet has several regions, but all routers run in one of them. Patina detects this only if every router advertises a worker's host name or IP address, other than a loopback address.",
     "lost-routers": "No router is responding.",
     "unreachable-routers": "A worker that subscribes to apps has been unable to reach any router for 30 seconds.",
+    "regionless-clients": "In the last minute, a client of xDS or the Consul API has asked a router for a local app without naming its region.",
     "quarantined-rows": "A router has quarantined invalid index rows.",
     "unusable-authorities": "A region's CA file in `borders.authorities` is invalid.",
     "unusable-switches": "A router's switches file is invalid.",

@@ -41,6 +41,8 @@ export interface RegionalContext extends AgentContext {
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has turned this function off with `patina switch`. Only routers have switches. */
   readonly isSwitchedOff: (name: string) => boolean;
+  /** On a router, reports that a proxy gets no list of a local app, because its region is unknown. */
+  readonly onCallerUnknown?: (app: string, protocol: "xDS" | "the Consul API") => void;
   readonly onSwitched?: (listener: () => void) => void;
 }
 

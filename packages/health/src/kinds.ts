@@ -191,6 +191,8 @@ const OTHERS = {
                           "Lookups in that cluster can return another region's machines for those apps"],
   "ignored-local-apps":  ["problem", "is too old for local apps", "Upgrade Patina on each such host, and restart its agent", "guide/operate/monitoring.md#local-apps",
                           "Lookups at such an agent can return another region's machines for a local app"],
+  "regionless-clients":  ["warning", "has clients that name no region", "Set the proxy's xDS locality or Consul datacenter, or point it at a worker in its region", "guide/use/lookups.md#keeping-an-app-in-its-region",
+                          "Such a client keeps its last list of the local app, which may have another region's machines"],
   "silent-region":       ["problem", "is not sending heartbeats", "Check that its agents are running, and that they can reach global.apis", "runbooks/lost-region.md",
                           "Routers may not find apps that are new in this region"],
   "unstarted-region":    ["warning", "has not reported yet", "Start its first agent", "guide/operate/regions.md#adding-a-region", NONE],

@@ -11,7 +11,7 @@
  * with the rows. Caches of responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
-import { ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
+import { isLocalAppsRow, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import {
   administrativeExclusion,
   areAutoRemoved,
@@ -252,7 +252,10 @@ function definedEntries<T>(keys: readonly string[], valueOf: (key: string) => T 
 /** Finds the workers whose machines may have gained or lost traffic through a change to orders, leases or names. */
 function workersAffectedBy(rows: readonly ChangedRow[], database: HostAgent["database"]): string[] {
   const leaseTable = database.registrars.table;
-  const ordersAndLeases = rows.filter(({ table }) => table === ORDERS.table || table === leaseTable);
+  // A local app changes no machine's health, and a change to all apps would make every catalog reload the region.
+  const ordersAndLeases = rows.filter(
+    (it) => (it.table === ORDERS.table && !isLocalAppsRow(it)) || it.table === leaseTable,
+  );
   const theirWorkers = ordersAndLeases.map(({ key: [worker] }) => String(worker));
   return [...new Set([...theirWorkers, ...removedNamesBackInUse(rows, database)])];
 }

@@ -61,6 +61,7 @@ export class FollowedFile {
   #nextSave: { readonly dueMs: number; readonly timer: NodeJS.Timeout } | undefined;
   /** Set while another thread is restarting the log. Nothing may be written until it has finished. */
   #logRestart: Promise<void> | undefined;
+  #hasUnsavedRegions = false;
   #isDeletionPending = false;
   #hasLoggedFailure = false;
   #isClosed = false;
@@ -83,6 +84,12 @@ export class FollowedFile {
    */
   async waitForLogRestart(): Promise<void> {
     await this.#logRestart;
+  }
+
+  /** Saves the fleet's regions even if the worker subscribes to no app. */
+  saveRegions(): void {
+    this.#hasUnsavedRegions = true;
+    this.#saveWithin(SAVE_AFTER_MS);
   }
 
   close(): void {
@@ -158,7 +165,8 @@ export class FollowedFile {
   #save(untilMs: number): void {
     // Even if no app has changed, a new contact with a router is worth saving, because it confirms the saved apps.
     const hasNewContact = this.#tables.apps.size > 0 && this.#source.link.mirror.currentAtMs !== this.#fileCurrentAtMs;
-    if (this.#unsaved.size === 0 && !hasNewContact) return;
+    if (this.#unsaved.size === 0 && !hasNewContact && !this.#hasUnsavedRegions) return;
+    this.#hasUnsavedRegions = false;
     const db = this.#open();
     // Monotonic times mean nothing to the next process, so the file has wall-clock times.
     const now = systemNow();

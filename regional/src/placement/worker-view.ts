@@ -7,9 +7,10 @@
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
  */
 import { isUpFor } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
+import { everySeconds } from "@patina/system";
 import { addViewMetrics } from "@patina/telemetry";
 import {
   defaultViewConfig as viewConfig,
@@ -92,6 +93,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const file = openCacheFile(options, source, view);
+  learnRegionsEarly(options, source, file);
   const watchFeed = openWatchFeed(daemon, appStates, source);
 
   daemon.onStop(async () => {
@@ -111,6 +113,26 @@ function reportProblems(options: WorkerViewOptions, source: WorkerSource, appSta
   watchUnreachableRouters(daemon, routers, source);
   daemon.watchFinding("oversized-apps", () => appStates.oversizedAppsWarning);
   watchIsolation(daemon, source, liveness);
+}
+
+const LEARN_REGIONS_EVERY_SECONDS = 5;
+
+/**
+ * A worker normally learns the fleet's regions with its first lookup at a router. With local apps, it needs them before
+ * an outage of the routers, or it would take `near=fra` for an unknown name, and answer with its own region's machines.
+ */
+function learnRegionsEarly({ daemon, routers }: WorkerViewOptions, source: WorkerSource, file: FollowedFile): void {
+  let hasLearned = false;
+  const askIfNeeded = (): void => {
+    const hasLocalApps = (daemon.database.orders.localApps?.patterns.length ?? 0) > 0;
+    if (hasLearned || !hasLocalApps || routers.urlsInOrderFor(daemon.nodeId).length === 0) return;
+    source.link.fetchOrPing(undefined, ({ api }) => {
+      hasLearned = api !== undefined;
+      if (hasLearned) file.saveRegions();
+    });
+  };
+  onLocalAppsChanged(daemon, askIfNeeded);
+  daemon.onStop(everySeconds(LEARN_REGIONS_EVERY_SECONDS, askIfNeeded));
 }
 
 function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSource, view: View): FollowedFile {
@@ -146,6 +168,7 @@ function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, 
       // A change in the facts above can affect every app.
       liveness.onIsolationChanged(() => listener(ALL_APPS));
       routers.onWholeFleetChanged(() => listener(ALL_APPS));
+      onLocalAppsChanged(daemon, () => listener(ALL_APPS));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
           listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.

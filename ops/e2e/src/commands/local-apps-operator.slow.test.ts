@@ -43,6 +43,11 @@ test("clusters that lack a pattern are named once the change has settled, and th
   expect((await run("region split ewr --region iad --worker iad-2")).stderr).toContain(
     "ewr would not treat db as local",
   );
+  await outputOf(run("workers drain iad-1 --wait --grace 0s"));
+  expect(await screenOf("apps explain db --near iad")).toMatch(
+    /^For clients in iad, db is down .*\ndb is declared local, but clients in fra and clients that ask a router can/,
+  );
+  await outputOf(run("workers resume iad-1"));
   await runSuggested(fleet, stdout, "apps local add");
   expect(await screenOf("status")).not.toContain("declared local");
 });
@@ -70,6 +75,11 @@ test("the app is down in the region that has no healthy machine, while a statele
   expect(await outputOf(run("apps explain db"))).toMatch(
     /^For clients in fra, db has 1 endpoint in fra\.\nFor clients in iad, db has 1 endpoint in iad\.\ndb is a local app.*\n\n[^]*sees no fault/,
   );
+  await outputOf(run("apps local add ledger"));
+  await fleet.machines.start([{ app: "ledger", worker: fleet.host("fra-1"), id: "ledger-fra" }]);
+  await expect
+    .poll(async () => screenOf("apps explain ledger --near iad"), SOON)
+    .toMatch(/^For clients in iad, ledger has no endpoints[^]*Start a machine of ledger in iad/);
   await outputOf(run("workers drain iad-1 --wait --grace 0s"));
   await expect
     .poll(async () => screenOf("status"), SOON)

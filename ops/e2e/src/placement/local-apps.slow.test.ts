@@ -1,10 +1,14 @@
 /** An operator declares `db` local. The tests follow one fleet, and depend on each other's changes. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { connect } from "@patina/client";
 import { API } from "@patina/contract";
-import { DNS_DOMAIN, Fleet, type Host, runCommand } from "@patina/testkit";
+import { type CommandResult, DNS_DOMAIN, Fleet, type Host, runCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { portOn, untilAll, wrongNow } from "../testing/failover-lists.js";
+import { portOn, sampleDuring, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.js";
+import { findingsAt } from "../testing/failover-site.js";
 import {
   fromRegionAt,
   overApi,
@@ -45,7 +49,15 @@ test("the command takes another region's database out of cached responses and op
   const failingOver = lookups.filter(({ name }) => !/service\.consul|Consul's/.test(name));
   await untilAll(failingOver, "fra-1");
 
-  const { stdout, status } = await fleet.patina("apps", "local", "add", "DB", "*-cache");
+  const absent = overConsulApi(iad, "nobody?passing");
+  await untilAll([absent], "");
+  let added: CommandResult | undefined;
+  const samples = await sampleDuring([absent], async () => {
+    added = await fleet.patina("apps", "local", "add", "DB", "*-cache");
+  });
+  expect(wrongIn(samples, "")).toEqual([]);
+  const { stdout, stderr, status } = must(added, "a result");
+  expect(stderr).toMatch(/\*-cache matches no app yet\ndb matches db\n/);
   expect([status, stdout.match(/\*-cache db/g)?.length]).toEqual([0, 3]);
   await untilAll(lookups, "");
   await put(iad, "db");
@@ -85,6 +97,7 @@ test("a router that is not told the caller's region answers `unknown`, and says 
     expect(Buffer.from((await reader?.read())?.value as Uint8Array).toString()).toContain("the app is local");
     await reader?.cancel();
   }
+  await untilAll(findingsAt([router]), /regionless-clients/);
   expect(router.log()).toContain("db is local, and the client's locality names no region");
   expect((await fleet.patina("apps", "resolve", "db")).stderr).toContain("Add --near REGION");
   expect((await fleet.patina("apps", "resolve", "db", "--watch")).stderr).toContain("Add --near REGION");
@@ -126,6 +139,16 @@ test("a new region copies the routers' record once, and the routers copy no regi
   await untilAll([overApi(syd, "db/endpoints")], "");
   expect(await patternsAt(router)).toEqual(["*-cache", "db"]);
   expect((await fleet.patina("apps", "local", "list")).stderr).toContain("The clusters differ");
+});
+
+test("a worker that has looked nothing up knows the regions after a restart without routers", async () => {
+  const idle = await fleet.add("iad");
+  await until("it has saved the regions", () => existsSync(join(idle.nodeDir, "followed.db")));
+  await router.stop();
+  await idle.restart();
+  await untilAll([overApi(idle, "db/endpoints?near=mars")], "iad-1");
+  expect(await wrongNow([overApi(idle, "db/endpoints?near=fra")], UNKNOWN)).toEqual([]);
+  await router.start();
 });
 
 test("the command changes the clusters that respond, and removing the pattern restores failover", async () => {

@@ -65,7 +65,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
 };
 
 /** Assembles everything that the Consul routes need. Routers call this too: their context has the same fields. */
-function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
+function openApi({ daemon, followCatalog, onCallerUnknown }: RegionalContext): CatalogApi {
   // `catalog` is the in-memory list of machines, and `source` supplies its data.
   const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, gossip, worker = daemon.nodeId } = daemon.config;
@@ -92,6 +92,7 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
       return pendingRegistration.then(async () => pendingFetch); // Waits for both.
     },
     hold: source.hold,
+    onCallerUnknown,
     answers,
     self,
     // The agent's entry in the list of nodes. It has the host of the gossip address, whereas `self` has the API's host.

@@ -7,7 +7,7 @@
  */
 import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
-import type { CatalogSource } from "../context.js";
+import type { CatalogSource, RegionalContext } from "../context.js";
 import type { Question } from "./answer-cache.js";
 import { assertAnswerable } from "./answerable.js";
 import type { Answers } from "./answers.js";
@@ -22,6 +22,7 @@ export interface CatalogApi {
   /** Returns a promise to await if newer data for the app is about to arrive. Call this for each request. */
   readonly subscribeAndCatchUp: (question: Question) => Promise<unknown> | undefined;
   readonly hold?: CatalogSource["hold"];
+  readonly onCallerUnknown?: RegionalContext["onCallerUnknown"];
   readonly answers: Answers;
   readonly self: Self;
   /** The agent's own node. It is listed even without services, because clients look up the node of `/v1/agent/self`. */
@@ -74,9 +75,10 @@ export function questionOf(
 }
 
 /** A worker's catalog has only its own region, but a router's would return every region's machines of a local app. */
-function assertInRegion({ catalog, self }: CatalogApi, app: string): void {
-  if (!catalog.regions().includes(self.datacenter) && catalog.machines(app).length > 0)
-    throw new ConsulError(500, `${app} is local, so a router needs the caller's region: add ?dc=, or ask a worker`);
+function assertInRegion({ catalog, self, onCallerUnknown }: CatalogApi, app: string): void {
+  if (catalog.regions().includes(self.datacenter) || catalog.machines(app).length === 0) return;
+  onCallerUnknown?.(app, "the Consul API");
+  throw new ConsulError(500, `${app} is local, so a router needs the caller's region: add ?dc=, or ask a worker`);
 }
 
 /** Lists the machines that match the query's region and tags. An undefined `app` selects all apps. */

@@ -53,6 +53,8 @@ export class Assignment {
   readonly listeners = new Set<() => void>();
   /** The host names among the machines' addresses. */
   hostNames: ReadonlySet<string> = new Set();
+  /** Set while the clients get no list, because this app is local and their region is unknown. */
+  declinedApp: string | undefined;
   readonly #context: AssignmentContext;
   readonly #resolver: HostNames;
   readonly #requestUpdate: () => void;
@@ -65,8 +67,6 @@ export class Assignment {
   #builtFrom: AppSnapshot | undefined;
   readonly #hostNameWait: HostNameWait;
   #isLocal = false;
-  /** Whether the clients get no list because the app is local, and their region is unknown. */
-  #isRefused = false;
   #hasWarmUpElapsed = false;
   /** Whether this list may replace the list that a client connected with (see `WARMING_MS`). It is never reset. */
   #mayReplaceEarlierList = false;
@@ -128,9 +128,9 @@ export class Assignment {
     const viewpoint = { rules, ownRegion, places: view.regions };
     // The protocol cannot tell a client why it gets no list, so the agent logs the reason.
     const lacksRegion = regionsInScope(snapshot, { near: clientRegion }, viewpoint)?.length === 0;
-    const isRefused = lacksRegion && typeof reading.scope === "string" && placement.result !== "absent";
-    if (isRefused && !this.#isRefused) this.#context.onFault(name, callerUnknownError(placement.app));
-    this.#isRefused = isRefused;
+    const isDeclined = lacksRegion && typeof reading.scope === "string" && placement.result !== "absent";
+    if (isDeclined && this.declinedApp === undefined) this.#context.onFault(name, callerUnknownError(placement.app));
+    this.declinedApp = isDeclined ? placement.app : undefined;
 
     const hostNames = new Set<string>();
     const addressesOf = (host: string): readonly string[] => {

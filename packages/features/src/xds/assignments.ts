@@ -7,6 +7,7 @@
  */
 import { AppError, FairShares } from "@patina/base";
 import type { Cancel } from "@patina/view";
+import type { RegionalContext } from "../context.js";
 import { HostNames } from "../host-names.js";
 import type { AddressRewriter } from "../own-name.js";
 import { Assignment, type AssignmentContext } from "./assignment.js";
@@ -39,6 +40,7 @@ export interface Subscription {
 export interface AssignmentParts extends AssignmentContext {
   /** Adjusts resolved addresses so that other hosts can use them. */
   readonly forOthers?: AddressRewriter | undefined;
+  readonly onCallerUnknown?: RegionalContext["onCallerUnknown"];
   readonly limits?: typeof defaultAssignmentLimits;
 }
 
@@ -62,7 +64,7 @@ export class Assignments {
           if (assignment.hostNames.has(host)) assignment.invalidate();
       },
     });
-    this.#refreshHostNames();
+    this.#revisitAll();
   }
 
   /**
@@ -115,10 +117,15 @@ export class Assignments {
     return assignment;
   }
 
-  /** Asks for every host name in use, which makes `HostNames` resolve the expired ones again and report any changes. */
-  #refreshHostNames(): void {
-    for (const { requested, hostNames } of this.#assignments.values())
+  /**
+   * Asks for every host name in use, which makes `HostNames` resolve the expired ones again and report any changes. It
+   * also keeps reporting the clients that get no list.
+   */
+  #revisitAll(): void {
+    for (const { requested, hostNames, declinedApp } of this.#assignments.values()) {
       for (const host of hostNames) this.#hosts.addressesOf(host, requested.name);
-    this.#cancelLookups = this.#context.clock.after(NAMES_KEEP_MS, () => this.#refreshHostNames());
+      if (declinedApp !== undefined) this.#context.onCallerUnknown?.(declinedApp, "xDS");
+    }
+    this.#cancelLookups = this.#context.clock.after(NAMES_KEEP_MS, () => this.#revisitAll());
   }
 }

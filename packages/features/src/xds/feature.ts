@@ -26,7 +26,7 @@ const sections = {
 
 export const xds: Feature<RegionalContext, typeof sections> = {
   sections,
-  async start({ daemon, view, ownRegion, endpointRules: rules }, config) {
+  async start({ daemon, view, ownRegion, onCallerUnknown, endpointRules: rules }, config) {
     const registers = [daemon.metrics.registry];
     const meters = {
       clients: new Gauge({ name: "patina_xds_clients", help: "Open xDS streams.", registers }),
@@ -58,6 +58,7 @@ export const xds: Feature<RegionalContext, typeof sections> = {
           auth,
           view,
           ownRegion,
+          onCallerUnknown,
           rules,
           meters,
           log: daemon.log,

@@ -12,6 +12,7 @@ import type { ListenerAuth } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import type { View } from "@patina/view";
+import type { RegionalContext } from "../context.js";
 import type { AddressRewriter } from "../own-name.js";
 import { Assignments } from "./assignments.js";
 import { refuse } from "./grpc-status.js";
@@ -32,6 +33,7 @@ export interface XdsParts extends Monitoring {
   readonly view: View;
   /** The worker's region. Undefined on a router. */
   readonly ownRegion?: string | undefined;
+  readonly onCallerUnknown?: RegionalContext["onCallerUnknown"];
   readonly rules: EndpointRules;
 }
 
@@ -47,6 +49,7 @@ export function xdsProtocol(parts: XdsParts): Protocol {
     ownRegion: parts.ownRegion,
     clock: systemClock,
     onFault,
+    onCallerUnknown: parts.onCallerUnknown,
     forOthers,
   });
   const onConnection = (socket: Socket): void => {

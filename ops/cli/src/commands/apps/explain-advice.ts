@@ -49,11 +49,15 @@ function diagnoseLocalApp(
   );
   const parts = current.toSorted((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
   const [worst = diagnose(facts, nowMs, tag), ...others] = parts;
-  const lacking = facts.regions.filter(lacksRule).map(({ region }) => region);
+  const regions = facts.regions.filter(lacksRule).map(({ region }) => region);
+  const lacking = [
+    ...(regions.length === 0 ? [] : [`clients in ${shortList(regions)}`]),
+    ...(facts.router_lacks_rule ? ["clients that ask a router"] : []),
+  ];
   const rule =
     lacking.length === 0
       ? `${app} is a local app, so clients get only their own region's endpoints.`
-      : `${app} is declared local, but clients in ${shortList(lacking)} can still get other regions' endpoints.`;
+      : `${app} is declared local, but ${lacking.join(" and ")} can still get other regions' endpoints.`;
   const steps = [worst, ...others].flatMap(({ next }) => next);
   return {
     state: worst.state,
@@ -77,7 +81,13 @@ function diagnoseInRegion(
   const { state, summary, next } = diagnose({ ...facts, ...lookup, regions }, nowMs, tag);
   // The clients of a region that lacks the rule may be getting other regions' machines.
   const where = regions.some(lacksRule) ? `In ${region}` : `For clients in ${region}`;
-  if (state === "absent") return { state: "empty", summary: `${where}, ${app} has no endpoints.`, next };
+  if (state === "absent") {
+    const start = {
+      advice: `Start a machine of ${app} in ${region}. If all regions share one ${app}, it should not be declared local.`,
+      command: "patina apps local list",
+    };
+    return { state: "empty", summary: `${where}, ${app} has no endpoints.`, next: [...next, start] };
+  }
   const move = state === "empty" && tag === undefined ? moveBackStep(facts, region) : undefined;
   return { state, summary: `${where}, ${summary}`, next: move === undefined ? next : [move] };
 }

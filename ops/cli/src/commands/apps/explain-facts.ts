@@ -9,7 +9,7 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem, asAppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
 import { CALLER_UNKNOWN, type Endpoint, type History, mergeHistories } from "@patina/endpoints";
-import { findRouter, type Fleet, mapLimited } from "@patina/operator";
+import { findRegionAgent, findRouter, type Fleet, mapLimited } from "@patina/operator";
 import { note } from "../../output.js";
 import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.js";
 import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.js";
@@ -26,6 +26,8 @@ export interface ExplainFacts extends Explanation {
    * `--near`, or else every region that has or recently had the app.
    */
   readonly local?: readonly LocalLookup[];
+  /** Set if the app is local in some region, but the router lacks the rule or is too old for it. */
+  readonly router_lacks_rule?: true;
 }
 
 export interface LocalLookup extends Pick<ExplainFacts, "verdict" | "endpoints"> {
@@ -56,7 +58,17 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
   const answeredBy = kind === "routers" ? "router" : "worker";
   const facts = { ...explanation, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy } as const;
   const isLocal = list?.local === true || explanation.regions.some(({ says }) => says?.local === true);
-  return isLocal && hasList ? withLocalLookups(facts, resolving, { near, tag }) : facts;
+  if (!isLocal || !hasList) return facts;
+  if (kind !== "routers" || list?.local === true) return withLocalLookups(facts, resolving, { near, tag });
+  // This router judges the app by all its regions, so only the workers know what their clients get.
+  const workers = await mapLimited(Object.keys(fleet.regions), async (region) =>
+    findRegionAgent(fleet, region).then(
+      (worker) => [[region, worker] as const],
+      () => [],
+    ),
+  );
+  const viaWorkers = { ...resolving, fallbackByRegion: new Map(workers.flat()) };
+  return { ...(await withLocalLookups(facts, viaWorkers, { near, tag })), shares: undefined, router_lacks_rule: true };
 }
 
 /** Replaces the plain lookup, which a router cannot answer for a local app, with one for each region's clients. */

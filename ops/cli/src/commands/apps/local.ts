@@ -3,9 +3,10 @@
  * its own record, so that the rule needs no router, and the command therefore calls every cluster.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, ERRORS } from "@patina/base";
+import { AppError, asAppError, ERRORS, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { LOCAL_PATTERN, LocalApps } from "@patina/endpoints";
+import { abbreviatedList } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../../colours.js";
@@ -17,6 +18,7 @@ import { wellConnectedAgent } from "../../steps/draining.js";
 /** A cluster's patterns, or the reason why they are unknown or unchanged. */
 type Outcome = { readonly cluster: string } & ({ readonly patterns: readonly string[] } | { readonly error: string });
 
+const NAMED_MAX = 5;
 const PATTERNS_HELP = "app names, or patterns in quotes such as '*-db'";
 
 export function addLocal(apps: Command): void {
@@ -43,14 +45,44 @@ async function change(verb: "add" | "remove", typed: readonly string[], options:
     });
   const patterns = [...new LocalApps(typed).patterns];
   const declared = new Set<string>();
-  const outcomes = await askClusters(await loadFleet(options), async (agent) => {
+  const appsByRegion = new Map<string, readonly string[]>();
+  const fleet = await loadFleet(options);
+  const outcomes = await askClusters(fleet, async (agent, cluster) => {
     if (verb === "remove") for (const it of (await agent.call(API.getLocalApps)).patterns) declared.add(it);
-    return (await agent.call(API.changeLocalApps, { body: { [verb]: patterns } })).patterns;
+    const changed = await agent.call(API.changeLocalApps, { body: { [verb]: patterns } });
+    if (verb === "add" && cluster !== GLOBAL_CLUSTER) {
+      // The list only serves a remark, so its failure must not make the change look failed.
+      const list = await agent.call(API.listRegionApps).catch(() => undefined);
+      if (list !== undefined)
+        appsByRegion.set(
+          cluster,
+          list.apps.map(({ app }) => app),
+        );
+    }
+    return changed.patterns;
   });
   report(options, outcomes);
   if (outcomes.some((it) => "error" in it))
-    note("The clusters that are listed have the change. Run the same command again when the others respond.");
+    note("The clusters that are listed have the change. Repair or upgrade the others, and run the same command again.");
   else if (verb === "remove") warnOfNeedlessRemovals(patterns, declared, outcomes);
+  else if (appsByRegion.size === Object.keys(fleet.regions).length) noteMatches(patterns, appsByRegion);
+}
+
+/** A misspelt pattern protects nothing, and a region without the app has just lost its endpoints. */
+function noteMatches(patterns: readonly string[], appsByRegion: ReadonlyMap<string, readonly string[]>): void {
+  const regions = [...appsByRegion.keys()].sort();
+  for (const pattern of patterns) {
+    const rule = new LocalApps([pattern]);
+    const matchesIn = regions.map((region) => appsByRegion.get(region)?.filter((app) => rule.has(app)) ?? []);
+    const apps = [...new Set(matchesIn.flat())].sort();
+    const lacking = regions.filter((_, n) => matchesIn[n]?.length === 0);
+    const remark = lacking.length === 0 ? "" : `, but no app in ${shortList(lacking)}`;
+    note(printable(`${pattern} matches ${apps.length === 0 ? "no app yet" : shortList(apps) + remark}`));
+  }
+}
+
+function shortList(names: readonly string[]): string {
+  return abbreviatedList(names.slice(0, NAMED_MAX), names.length);
 }
 
 function warnOfNeedlessRemovals(removed: readonly string[], declared: ReadonlySet<string>, after: Outcome[]): void {
@@ -63,7 +95,10 @@ function warnOfNeedlessRemovals(removed: readonly string[], declared: ReadonlySe
 }
 
 /** One cluster's failure does not keep the others from being asked, but sets the exit status. */
-async function askClusters(fleet: Fleet, ask: (agent: PatinaClient) => Promise<readonly string[]>): Promise<Outcome[]> {
+async function askClusters(
+  fleet: Fleet,
+  ask: (agent: PatinaClient, cluster: string) => Promise<readonly string[]>,
+): Promise<Outcome[]> {
   const clusters = [...Object.keys(fleet.regions), ...(fleet.global.length === 0 ? [] : [GLOBAL_CLUSTER])];
   return mapLimited(clusters, async (cluster) => {
     try {
@@ -71,7 +106,7 @@ async function askClusters(fleet: Fleet, ask: (agent: PatinaClient) => Promise<r
         cluster === GLOBAL_CLUSTER
           ? await findAgent(agentsOfCluster(fleet, cluster), cluster)
           : await wellConnectedAgent(fleet, cluster);
-      return { cluster, patterns: await ask(agent) };
+      return { cluster, patterns: await ask(agent, cluster) };
     } catch (thrown) {
       const error = asAppError(thrown);
       process.exitCode = ERRORS[error.code].exit;

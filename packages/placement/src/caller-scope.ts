@@ -48,6 +48,8 @@ export function withGapsOfRegion(known: KnownApp, region: string, { ownRegion }:
   const hasPartialMap = known.hasPartialMap === true && !isOwn && (placed === undefined || !listsMachines(placed));
   const hasAllRows = placed?.leftOut === undefined && placed?.shortened === undefined;
   const complete = missing.length === 0 && !hasPartialMap && hasAllRows;
+  // That the app was found in other regions says nothing about this one.
+  const result = placed === undefined && missing.some((it) => it.region === region) ? "unknown" : placement.result;
   const { expectsNoOtherRegion } = known;
-  return { placement: { ...placement, missing, complete }, hasPartialMap, expectsNoOtherRegion };
+  return { placement: { ...placement, result, missing, complete }, hasPartialMap, expectsNoOtherRegion };
 }

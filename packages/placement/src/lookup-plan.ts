@@ -84,12 +84,14 @@ export interface Plan {
   readonly app: string;
   /** The regions to which the client has limited the lookup, if any. */
   readonly regions: readonly string[] | undefined;
+  /** True if the routers' record declares the app local. */
+  readonly isLocal?: boolean;
 
   // The regions to ask, in two rounds.
 
   /** The first round, in order of preference. */
   readonly asks: readonly PlannedRequest[];
-  /** The second round, which takes place only if the first finds no healthy machine. */
+  /** The second round, which takes place only if the first finds no healthy machine, or if the app is local. */
   readonly fallback: readonly PlannedRequest[];
 
   // The regions that are not asked, by how the result reports them.

@@ -47,9 +47,12 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   return awaitsWrite ? { ...placement, hasWaited: !lacksAwaitedWrite } : placement;
 }
 
-/** True if none of the regions in `asks` has reported a healthy machine. */
-export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
-  return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
+/**
+ * True if none of the regions in `asks` has reported a healthy machine. It is always true for a local app, whose
+ * machines serve no other region's clients.
+ */
+export function needsFallback({ asks, endpointRules, isLocal }: Plan, answers: readonly RegionAnswer[]): boolean {
+  return isLocal === true || !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
 
 function includesAwaitedWrite(answer: RegionAnswer): boolean {

@@ -101,7 +101,10 @@ test("a router that is not told the caller's region answers `unknown`, and says 
   expect(router.log()).toContain("db is local, and the client's locality names no region");
   expect((await fleet.patina("apps", "resolve", "db")).stderr).toContain("Add --near REGION");
   expect((await fleet.patina("apps", "resolve", "db", "--watch")).stderr).toContain("Add --near REGION");
-  expect((await fleet.patina("apps", "resolve", "db", "--near", "iad")).stdout).toContain("db (local): found");
+  expect(await fleet.patina("apps", "resolve", "db", "--near", "iad")).toMatchObject({
+    stdout: expect.stringContaining("db (local): found"),
+    stderr: expect.stringContaining("only the machines in the caller's region"),
+  });
 });
 
 test("dig shows the router's reason", needs("dig"), async () => {
@@ -151,8 +154,19 @@ test("a worker that has looked nothing up knows the regions after a restart with
   await router.start();
 });
 
-test("the command changes the clusters that respond, and removing the pattern restores failover", async () => {
+test("an unreachable region's list is unknown, although the index lists the app only elsewhere", async () => {
+  const inSyd = await fromRegionAt(router, "db", "syd");
+  await untilAll(inSyd, "");
   await fleet.host("syd-1").stop();
+  await untilAll([overApi(router, "db/endpoints?near=syd"), overApi(iad, "db/endpoints?near=syd")], UNKNOWN);
+  await untilAll(await fromRegionAt(router, "db", "iad"), "iad-1");
+  for (const { client } of [router, iad])
+    expect(await client.call(API.getEndpoints, { path: { app: "db" }, query: { near: "iad" } })).toMatchObject({
+      complete: true,
+    });
+});
+
+test("the command changes the clusters that respond, and removing the pattern restores failover", async () => {
   const { status, stderr } = await fleet.patina("apps", "local", "remove", "db");
   expect([status, stderr]).toEqual([4, expect.stringContaining("missing syd")]);
   await untilAll([overApi(iad, "db/endpoints"), overApi(router, "db/placement")], "fra-1 iad-1");

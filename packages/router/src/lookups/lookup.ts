@@ -32,8 +32,6 @@ export interface LookupOptions {
   readonly clock: Clock;
   readonly config: RouterConfig;
   readonly links: RegionLinks;
-  /** Whether the routers' record declares the app local. By default, no app is. */
-  readonly isLocal?: (app: string) => boolean;
   /** Called when a region does not have an app that the index lists for it. */
   readonly onCorrection: (correction: Correction) => void;
 }
@@ -98,10 +96,10 @@ export class Lookup {
 
   /** Merges the answers so far, and reports the routes that they disprove. A region without a report is missing. */
   finish(): Placement {
-    const { clock, isLocal, onCorrection } = this.#options;
+    const { clock, onCorrection } = this.#options;
     const plan = this.isPending ? this.#planWithoutAwaited() : this.plan;
     for (const correction of correctionsOf(plan, this.answers)) onCorrection(correction);
-    return asLocalIf(isLocal?.(plan.app) === true, mergeRegions(plan, this.answers, clock.now()));
+    return asLocalIf(plan.isLocal === true, mergeRegions(plan, this.answers, clock.now()));
   }
 
   #fallbackRound(): readonly PlannedRequest[] {

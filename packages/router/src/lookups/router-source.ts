@@ -28,8 +28,10 @@ import type { RegionLinks } from "./region-links.js";
 import { RegionSearches } from "./region-searches.js";
 import { RegionalSubscriptions } from "./regional-subscriptions.js";
 
-interface RouterSourceOptions extends LookupOptions {
+export interface RouterSourceOptions extends LookupOptions {
   readonly viewConfig: ViewConfig;
+  /** Whether the routers' record declares the app local. By default, no app is. */
+  readonly isLocal?: (app: string) => boolean;
   /** What an operator has turned off. */
   readonly switches: () => Switches;
 }
@@ -45,8 +47,8 @@ export class RouterSource implements ViewSource {
   readonly #subscriptions: RegionalSubscriptions;
   readonly #searches: RegionSearches;
   readonly #listeners = new Set<(app: string) => void>();
-  /** The apps without a healthy machine. Only they are affected when the fallback regions change. */
-  readonly #unhealthyApps = new Set<string>();
+  /** The apps that need the second round. Only they are affected when the fallback regions change. */
+  readonly #fallingBackApps = new Set<string>();
   /** The regions whose heartbeats were overdue at the last check, such as `fra,syd`. */
   #overdueRegionsText = "";
 
@@ -69,7 +71,7 @@ export class RouterSource implements ViewSource {
     else subscriptions.needingRows.delete(app);
     if (need === undefined) {
       subscriptions.unsubscribe(app);
-      this.#unhealthyApps.delete(app);
+      this.#fallingBackApps.delete(app);
     } else {
       // Repeat the existing subscriptions, so that the regions send the columns that are now needed.
       subscriptions.subscribeOnlyIn(app, subscriptions.regions(app));
@@ -88,8 +90,8 @@ export class RouterSource implements ViewSource {
       for (const ask of round)
         expiresAtMs = Math.min(expiresAtMs, this.#subscribeAndReport(lookup, ask, need, linkAges));
 
-    if (needsFallback(plan, lookup.answers)) this.#unhealthyApps.add(app);
-    else this.#unhealthyApps.delete(app);
+    if (needsFallback(plan, lookup.answers)) this.#fallingBackApps.add(app);
+    else this.#fallingBackApps.delete(app);
     const regions = lookup.asked.map(({ region }) => region);
     this.#subscriptions.subscribeOnlyIn(app, regions);
     const placement = lookup.finish();
@@ -132,7 +134,7 @@ export class RouterSource implements ViewSource {
 
   /** Decides from the index which regions to ask about the app. */
   plan(app: string, options: ResolveOptions, overrides: Partial<RouterConfig> = {}): Plan {
-    const { clock, config, switches } = this.#options;
+    const { clock, config, isLocal, switches } = this.#options;
     // An operator can turn off two features in an emergency:
     // - `probe`: asking regions that the index does not list for the app.
     // - `kept`: answering from cached responses up to the age `keptMaxMs`.
@@ -140,7 +142,8 @@ export class RouterSource implements ViewSource {
     const mayProbeUnlistedRegions = !turnedOff.includes("probe");
     const probeLimit = mayProbeUnlistedRegions ? {} : { probesMax: 0 };
     const index = { ...this.#index, foundIn: (name: string) => this.#searches.foundIn(name) };
-    const plan = planResolve(index, app, options, clock.now(), { ...config, ...probeLimit, ...overrides });
+    const forAnyApp = planResolve(index, app, options, clock.now(), { ...config, ...probeLimit, ...overrides });
+    const plan = isLocal?.(app) === true ? { ...forAnyApp, isLocal: true } : forAnyApp;
     const mayUseCache = !turnedOff.includes("kept");
     return mayUseCache ? plan : { ...plan, keptMaxMs: 0 };
   }
@@ -229,7 +232,7 @@ export class RouterSource implements ViewSource {
    */
   #onIndexFreshnessChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
-    const apps = overdue === this.#overdueRegionsText ? this.#unhealthyApps : this.#subscriptions.apps();
+    const apps = overdue === this.#overdueRegionsText ? this.#fallingBackApps : this.#subscriptions.apps();
     this.#overdueRegionsText = overdue;
     this.#invalidate([...apps]);
   }

@@ -8,9 +8,10 @@ import { type Feed, View, type ViewConfig } from "@patina/view";
 import { RegionLinks, type RegionLinksOptions } from "./region-links.js";
 import { Resolver, type ResolverOptions } from "./resolver.js";
 import { RouterFeed } from "./router-feed.js";
-import { RouterSource } from "./router-source.js";
+import { RouterSource, type RouterSourceOptions } from "./router-source.js";
 
-export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions, "onAsked" | "isLocal"> {
+export interface RouterOptions
+  extends RegionLinksOptions, Pick<ResolverOptions, "onAsked">, Pick<RouterSourceOptions, "isLocal"> {
   readonly viewConfig: ViewConfig;
   /** Called when the global index lists an app for a region that does not have it. */
   readonly onCorrection: (correction: Correction) => void;

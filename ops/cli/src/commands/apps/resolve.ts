@@ -50,8 +50,12 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
   const hasEndpoints = (placement.endpoints ?? []).length > 0;
   const lacksRegion = placement.missing.some(({ region }) => region === CALLER_UNKNOWN.region);
   if (lacksRegion) note(`${printable(app)} is local, so each region has its own endpoints. Add --near REGION.`);
-  else if (options.output === "table" && !hasEndpoints)
-    note(`No endpoints were found. To see why, run \`${addFleetFlag(explainCommand(app), options)}\`.`);
+  else if (options.output === "table") {
+    if (placement.local === true && options.regions === undefined)
+      note(`${printable(app)} is local, so only the machines in the caller's region can be endpoints.`);
+    if (!hasEndpoints)
+      note(`No endpoints were found. To see why, run \`${addFleetFlag(explainCommand(app), options)}\`.`);
+  }
   // If a worker stands in for the routers, some regions may be unknown here, so a valid `--near` could look wrong.
   if (options.near !== undefined && kind !== "workers") noteUnknownRegion(fleet, options.near);
   if (placement.result === "absent") process.exitCode = EXIT.absent;

@@ -15,8 +15,9 @@ export function MachineTable(props: {
   shares: Shares | undefined;
   /** The client region that the shares apply to. Undefined if the app has only one region. */
   caller: string | undefined;
+  isLocal: boolean;
 }): JSX.Element {
-  const { machines, shares, caller } = props;
+  const { machines, shares, caller, isLocal } = props;
   return (
     <div class="machines">
       <Panel title="Machines" aside={caller === undefined ? "unhealthy first" : `shares for clients in ${caller}`}>
@@ -26,7 +27,9 @@ export function MachineTable(props: {
           rows={machines}
           cells={(machine) => {
             const { id, region, worker, address, tags, weight, why, tone, word } = machine;
-            const share = shares && shareOf(machine, shares);
+            // A share of 0 would suggest that the machine is idle, although it serves its own region's clients.
+            const servesOthers = isLocal && caller !== undefined && region !== caller;
+            const share = shares === undefined || servesOthers ? undefined : shareOf(machine, shares);
             return [
               id,
               <Badge tone={tone} word={word} />,

@@ -49,7 +49,12 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
   return (
     <>
       <AppHeadline app={app} answer={polled.data} appHealth={appHealth} machines={machines} fleet={fleet} />
-      <MachineTable machines={machines} shares={shares} caller={hasSeveralRegions ? caller : undefined} />
+      <MachineTable
+        machines={machines}
+        shares={shares}
+        caller={hasSeveralRegions ? caller : undefined}
+        isLocal={polled.data?.local === true}
+      />
       {regions.length > 0 && (
         <div class="cards">
           {regions.map((it) => (

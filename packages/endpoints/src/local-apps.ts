@@ -17,12 +17,18 @@ export const CALLER_UNKNOWN = {
   reason: "the app is local, and this router does not know the caller's region: name a region, or ask a worker",
 };
 
+/** Trying a hundred wildcards would slow a lookup by a tenth, so the results for this many names are remembered. */
+const REMEMBERED_MAX = 20_000;
+/** A caller can ask about any text, and a longer one is no app's name. */
+const REMEMBERED_LENGTH_MAX = 255;
+
 export class LocalApps {
   /** In lower case, and sorted, so that two clusters' lists can be compared. */
   readonly patterns: readonly string[];
   readonly #names: ReadonlySet<string>;
   /** For each pattern with a `*`, the texts around the asterisks. */
   readonly #wildcards: readonly (readonly string[])[];
+  readonly #remembered = new Map<string, boolean>();
 
   constructor(patterns: Iterable<string> = []) {
     this.patterns = [...new Set([...patterns].map((it) => it.toLowerCase()))].sort();
@@ -32,8 +38,13 @@ export class LocalApps {
 
   has(app: string): boolean {
     if (this.patterns.length === 0) return false;
+    const remembered = this.#remembered.get(app);
+    if (remembered !== undefined) return remembered;
     const name = app.toLowerCase();
-    return this.#names.has(name) || this.#wildcards.some((texts) => matches(name, texts));
+    const isLocal = this.#names.has(name) || this.#wildcards.some((texts) => matches(name, texts));
+    if (this.#remembered.size >= REMEMBERED_MAX) this.#remembered.clear();
+    if (app.length <= REMEMBERED_LENGTH_MAX) this.#remembered.set(app, isLocal);
+    return isLocal;
   }
 }
 

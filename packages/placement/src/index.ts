@@ -6,7 +6,7 @@
 export { defaultRouterConfig, REGION_NAME, type RouterConfig } from "./config.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
 export { gradeOf, gradesOf, type RegionState } from "./grade.js";
-export { correctionsOf, mergeRegions, needsFallback, withAtMostMachines } from "./merge.js";
+export { correctionsOf, lacksHealthyMachine, mergeRegions, needsFallback, withAtMostMachines } from "./merge.js";
 export type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 export { asLastKnown, asLocalIf, listsMachines, placementOf, UNKNOWN_REGION, UNWANTED_REGION } from "./placement.js";
 export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./near.js";

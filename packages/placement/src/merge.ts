@@ -47,12 +47,14 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   return awaitsWrite ? { ...placement, hasWaited: !lacksAwaitedWrite } : placement;
 }
 
-/**
- * True if none of the regions in `asks` has reported a healthy machine. It is always true for a local app, whose
- * machines serve no other region's clients.
- */
-export function needsFallback({ asks, endpointRules, isLocal }: Plan, answers: readonly RegionAnswer[]): boolean {
-  return isLocal === true || !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
+/** A local app always needs the second round, because its machines serve no other region's clients. */
+export function needsFallback(plan: Plan, answers: readonly RegionAnswer[]): boolean {
+  return plan.isLocal === true || lacksHealthyMachine(plan, answers);
+}
+
+/** True if none of the regions in `asks` has reported a healthy machine. */
+export function lacksHealthyMachine({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
+  return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
 
 function includesAwaitedWrite(answer: RegionAnswer): boolean {

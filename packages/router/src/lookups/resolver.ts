@@ -10,7 +10,7 @@
  * takes another agent's response if the primary is slow, and must work when the view is full.
  */
 import {
-  needsFallback,
+  lacksHealthyMachine,
   type Placement,
   placementResponse,
   type Plan,
@@ -189,7 +189,7 @@ export class Resolver {
     if (reports.size === 0) return { agesAt: this.#agesWhileValid(plan, isPlanValid) };
     const asksEveryTime = plan.keptMaxMs === 0 && plan.wait === undefined && reports.size === answers.length;
     // An unhealthy app is planned each time, because `planVersion` reflects new fallback regions only after a delay.
-    return asksEveryTime && !needsFallback(plan, answers) ? { confirmable } : {};
+    return asksEveryTime && !lacksHealthyMachine(plan, answers) ? { confirmable } : {};
   }
 
   #agesWhileValid({ app, asks, keptMaxMs }: Plan, isPlanValid: Confirmable["isPlanValid"]): Resolved["agesAt"] {

@@ -54,7 +54,7 @@ const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   global: [
     ...["apps/none/placement", "consul", "apps/none/endpoints", "regions", "members", "index", "placements"],
-    ...["placements/sums", "placements/parts", "revoked-hosts", "link"],
+    ...["placements/sums", "placements/parts", "revoked-hosts", "local-apps", "link"],
   ],
 };
 let fleet: Fleet;

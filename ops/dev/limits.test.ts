@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { defaultAgentConfig } from "@patina/replication";
 import { defaultApiLimits, defaultBodyBudget, defaultServerLimits, JSON_DEPTH_MAX, LIST_ITEMS_MAX } from "@patina/api";
 import { APP_CHARS_MAX } from "@patina/base";
-import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
+import { ACCESS_REQUEST_MS, DEFAULT_S3_LIMITS, OTHER_STORES_MAX } from "@patina/checkpoint";
 import { agentConfigSchema } from "@patina/daemon";
 import { HOST_PROBES } from "@patina/endpoints";
 import { defaultConsulLimits } from "@patina/features/consul";
@@ -79,6 +79,8 @@ const LIMITS = {
   "Time that a large request body waits for memory": seconds(defaultBodyBudget.waitMs),
   "JSON nesting depth": count(JSON_DEPTH_MAX),
   "Time between tests of S3's conditional writes": seconds(CREATE_ONLY_TEST_EVERY_MS),
+  "Other stores that `checkpoint doctor` compares a store with": count(OTHER_STORES_MAX),
+  "Time for each request of that comparison": seconds(ACCESS_REQUEST_MS),
   "Time for which S3 keys are cached": seconds(DEFAULT_S3_LIMITS.keysKeptMs),
   "S3 outage during a full checkpoint or a restore": seconds(DEFAULT_S3_LIMITS.outageMs),
   "Subscribed apps per agent": count(defaultViewConfig.appsMax),

@@ -31,6 +31,8 @@ export type { Damaged } from "./manifest/known-damage.js";
 export { damagedCheckpoint, attributeDamageTo, type Finding } from "./manifest/damage.js";
 export { isDamage, isLocked, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
+export { type FleetStore, OTHER_STORES_MAX, untestedAccess } from "./doctor/access-verdict.js";
+export { ACCESS_REQUEST_MS, probeAccess } from "./doctor/probe-access.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";
 export { withManifestCache } from "./manifest/manifest-cache.js";

@@ -31,10 +31,8 @@ export async function withSavedSecrets(
   store: string,
   { keyFile, fleet }: { readonly keyFile?: string | undefined; readonly fleet?: string | undefined },
 ): Promise<StoreLocation> {
-  const { PATINA_FLEET, PATINA_FLEET_DIR = "patina-fleet", PATINA_IDENTITY, PATINA_CHECKPOINT_KEY_FILE } = process.env;
-  const named = (fleet ?? PATINA_FLEET)?.replace(/(^|\/)fleet\.json$/, "$1.");
-  for (const dir of [named, PATINA_IDENTITY && join(PATINA_IDENTITY, ".."), PATINA_FLEET_DIR]) {
-    if (dir === undefined || !hasOwnStores(dir)) continue;
+  const { PATINA_CHECKPOINT_KEY_FILE } = process.env;
+  for (const dir of directoriesWithOwnStores(fleet)) {
     const ownStores = Object.values((await readStores(dir))?.ownStores ?? {});
     const own = ownStores.find((it) => placeOfStore(it.store) === placeOfStore(store));
     if (own === undefined) continue;
@@ -44,6 +42,32 @@ export async function withSavedSecrets(
     return { store, keyFile: givenKey ?? own.keyFile, credentials };
   }
   return { store, keyFile };
+}
+
+/**
+ * Returns the variables that `fleet init --env` has saved, which hold the access key of the `shared` store. They come
+ * from the first fleet directory that names one of these stores.
+ */
+export async function savedVariablesFor(
+  stores: readonly string[],
+  fleet: string | undefined,
+): Promise<{ shared: string | undefined; variables: Readonly<Record<string, string>> } | undefined> {
+  const { FleetDir } = await import("./provisioning.js");
+  for (const dir of directoriesWithOwnStores(fleet).map((path) => new FleetDir(path))) {
+    if (dir.isNew) continue;
+    const { checkpoints: shared, own_stores: own = {} } = dir.read();
+    if ([shared, ...Object.values(own)].some((it) => stores.some((store) => isSameStore(it, store))))
+      return { shared, variables: dir.variables() ?? {} };
+  }
+  return undefined;
+}
+
+/** `fleet` is the value of `--fleet`. */
+function directoriesWithOwnStores(fleet: string | undefined): string[] {
+  const { PATINA_FLEET, PATINA_FLEET_DIR = "patina-fleet", PATINA_IDENTITY } = process.env;
+  const named = (fleet ?? PATINA_FLEET)?.replace(/(^|\/)fleet\.json$/, "$1.");
+  const candidates = [named, PATINA_IDENTITY && join(PATINA_IDENTITY, ".."), PATINA_FLEET_DIR];
+  return candidates.flatMap((dir) => (dir !== undefined && hasOwnStores(dir) ? [dir] : []));
 }
 
 /** The saved credentials are the agents', which may lack a permission that the operator needs, such as deleting. */

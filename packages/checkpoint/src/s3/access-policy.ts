@@ -78,7 +78,7 @@ function statementsFor(place: S3Location, role: StoreRole): Statement[] {
 }
 
 /** AWS's regions in China and in GovCloud have their own ARNs. Other servers use `aws`, whatever their region's name. */
-function partitionOf({ region = "", endpoint }: S3Location): string {
+export function partitionOf({ region = "", endpoint }: S3Location): string {
   const isAws = endpoint === undefined || /\.amazonaws\.com(\.cn)?$/.test(new URL(endpoint).hostname);
   if (isAws && region.startsWith("cn-")) return "aws-cn";
   return isAws && region.startsWith("us-gov-") ? "aws-us-gov" : "aws";

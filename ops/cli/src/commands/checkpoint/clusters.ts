@@ -44,6 +44,7 @@ export function clustersOf(fleet: Fleet, { region, global }: ClusterFlags): stri
 export interface SelectedStore extends Pick<StoreLocation, "store" | "credentials"> {
   /** All of the fleet's clusters that use the store. Empty if the operator gave a URL, since no fleet is loaded then. */
   readonly clusters: readonly string[];
+  readonly fleet?: Fleet;
 }
 
 /** Selects one store: by its URL, by its cluster, or because it is the fleet's only store. */
@@ -73,6 +74,7 @@ export async function selectStores(given: string | undefined, flags: ClusterFlag
   const all = [...Object.keys(fleet.regions), ...(fleet.global.length > 0 ? [GLOBAL_CLUSTER] : [])];
   return [...urls].map((url) => ({
     store: url,
+    fleet,
     credentials: Object.values(fleet.ownStores ?? {}).find(({ store }) => isSameStore(store, url))?.credentials,
     clusters: all.filter((it) => isSameStore(namedStore(fleet, it), url)),
   }));

@@ -32,10 +32,11 @@ import { outputOption } from "../../options/output-option.js";
 import { passRegionTo, withRegion } from "../../options/region-option.js";
 import { note, type OutputFormat, print, printJson, renderTable } from "../../output.js";
 import { type ClusterFlags, type SelectedStore, selectStore, selectStores } from "./clusters.js";
+import { probeOtherStores } from "./other-stores.js";
 
 export function addCheckpointDoctor(checkpoint: Command): void {
   withCommon(checkpoint.command("doctor"))
-    .description("test whether an object store can hold checkpoints")
+    .description("test whether an object store can hold checkpoints, and is separate from the fleet's other stores")
     .argument("[url]", "s3://bucket/prefix?… or file:///directory (default: the fleet's stores)")
     .option("--region <region>", "test this region's store")
     .option("--global", "test the global tier's store")
@@ -53,14 +54,16 @@ export function addCheckpointDoctor(checkpoint: Command): void {
 
 /** If the store is unusable, this also looks for URL settings with which it works. */
 async function examine(
-  { store: url, credentials, clusters }: SelectedStore,
-  { output }: { output: OutputFormat },
+  { store: url, credentials, clusters, fleet }: SelectedStore,
+  { output, fleet: named }: ClusterFlags,
 ): Promise<void> {
   const wallMs = (): number => systemNow().wallMs;
   // The S3 client must not wait for an outage to end, because this command should report the outage.
   const open = (at: string): ObjectStore => openObjectStore(at, { wallMs, credentials, s3Limits: { outageMs: 0 } });
   const options = { wallMs, nonce: newDbId(), clusters };
-  const examination = await examineStore(open(url), options);
+  const alone = await examineStore(open(url), options);
+  const compared = fleet === undefined ? [] : await probeOtherStores(fleet, url, named);
+  const examination = { ...alone, probes: [...alone.probes, ...compared] };
   const withOtherSettings = examination.level === "unusable" ? await findSettings(url, open, options) : undefined;
   print(output, { ...examination, ...(withOtherSettings && { otherSettings: withOtherSettings }) }, () =>
     withOtherSettings === undefined

@@ -18,6 +18,7 @@ const IP = "127.0.0.1";
 const KEYS: Keys = { id: `GK${"0".repeat(24)}`, secret: "1".repeat(64) };
 /** As much of a server's output as explains a failed start. */
 const OUTPUT_CHARS_MAX = 4000;
+const GARAGE_FILE = "garage.toml";
 
 interface Launch {
   readonly program: string;
@@ -85,13 +86,17 @@ export async function startSeaweedServer(): Promise<S3Server> {
   });
 }
 
+export interface GarageServer extends S3Server {
+  /** Runs Garage's administration command. */
+  garage: (...args: string[]) => Promise<string>;
+}
+
 /** Needs `garage`. It has no update check, and sends traces only to a configured address. */
-export async function startGarageServer(): Promise<S3Server> {
-  return start(2, async (dir, port) => {
-    const file = join(dir, "garage.toml");
+export async function startGarageServer(): Promise<GarageServer> {
+  const server = await start(2, async (dir, port) => {
+    const file = join(dir, GARAGE_FILE);
     await writeFile(file, garageConfiguration(dir, port));
-    const garage = async (...args: string[]): Promise<string> =>
-      (await run("garage", ["-c", file, ...args], { env: environmentIn(dir) })).stdout.trim();
+    const garage = garageIn(dir);
     const node = async (): Promise<string> => (await garage("node", "id", "-q")).split("@")[0] ?? "";
     return {
       program: "garage",
@@ -106,6 +111,12 @@ export async function startGarageServer(): Promise<S3Server> {
       ],
     };
   });
+  return { ...server, garage: garageIn(server.dir) };
+}
+
+function garageIn(dir: string): GarageServer["garage"] {
+  return async (...args) =>
+    (await run("garage", ["-c", join(dir, GARAGE_FILE), ...args], { env: environmentIn(dir) })).stdout.trim();
 }
 
 function garageConfiguration(dir: string, port: number): string {

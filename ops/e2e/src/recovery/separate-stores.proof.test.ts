@@ -24,6 +24,7 @@ import { directoryOf, expectRestoredRows, failure, storeAt, takeBase } from "../
 const CLUSTERS = ["global", "iad", "fra"];
 const IAD = ["--region", "iad"];
 const DENIED = { code: "object-store-access-denied" };
+const SEPARATE = /access to others +good.*\naccess from others +good/;
 const DAY_MS = 86_400_000;
 
 let bucket: MinioBucket;
@@ -113,6 +114,7 @@ describe("separate stores on MinIO", needs("minio", "mcli"), () => {
       const examined = await outputOf(fleet.patina("checkpoint", "doctor", "--region", cluster));
       expect(examined).toContain(`no cluster but ${cluster} has`);
       expect(examined).not.toContain("cannot be read");
+      expect(examined).toMatch(SEPARATE);
       await outputOf(fleet.patina("checkpoint", "verify", "--drill", "--region", cluster));
     }
     expect(await outputOf(fleet.patina("checkpoint", "policy", ...IAD))).toContain("backups/iad/v1/*");
@@ -230,6 +232,7 @@ describe("separate stores on MinIO", needs("minio", "mcli"), () => {
       REGION: "iad",
       CREDENTIALS: bucket.credentials("iad-new"),
       NEW_STORE: bucket.url("iad-2"),
+      NEW_CREDENTIALS: bucket.credentials("iad-2"),
     };
     const page = new Runbook("../guide/operate/keys#A stolen host", async (...args) =>
       fleet.patina(...args.flatMap((arg) => (arg === "--ssh" ? toFiles() : arg))),
@@ -244,14 +247,20 @@ describe("separate stores on MinIO", needs("minio", "mcli"), () => {
     for (const command of ["token list", "members", "events"]) await page.next(command, values);
     for (let round = 0; round < 3; round++)
       await fleet.deliver(await untilAccepted("fleet", "rotate", ...IAD, ...toFiles()));
-    await bucket.grant("iad-new", "iad-2");
-    await fleet.deliver(await page.next("fleet move-store", values));
+    await bucket.addUser("iad-2", "iad-2");
+    const bundles = await page.next("fleet move-store", values);
+    await takeBase(kept);
+    await fleet.deliver(bundles);
+    await boot(kept);
+    await bucket.disable("iad-new");
+    await outputOf(fleet.patina("checkpoint", "create", ...IAD));
+    expect(await page.next("checkpoint doctor", values)).toMatch(SEPARATE);
     expect(page.left).toEqual([]);
 
     for (const prefix of ["iad", "iad-2"])
       await expect(bucket.open(prefix, "iad").list("v1/")).rejects.toMatchObject({ code: "object-store-key-unknown" });
     const listWith = async (key: string): Promise<CommandResult> =>
-      runPatina(["checkpoint", "list", values.NEW_STORE, "--key-file", key], variablesOf("iad-new"));
+      runPatina(["checkpoint", "list", values.NEW_STORE, "--key-file", key], variablesOf("iad-2"));
     expect(await listWith(oldKey)).toSatisfy(failure("sealing-key-wrong"));
     await outputOf(listWith(keyOf("iad")));
     await fleet.discard(stolen, "kill");
@@ -278,7 +287,7 @@ describe("separate stores on MinIO", needs("minio", "mcli"), () => {
     await outputOf(fleet.patina("fleet", "init", ...IAD, "--region", "fra", "--retention", "none"));
     // These are the commands of lost-everything.md, adapted to separate stores as that page says.
     for (const cluster of CLUSTERS) {
-      const [url, user] = cluster === "iad" ? [bucket.url("iad-2"), "iad-new"] : [bucket.url(cluster), cluster];
+      const [url, user] = cluster === "iad" ? [bucket.url("iad-2"), "iad-2"] : [bucket.url(cluster), cluster];
       const key = copyOfKey(cluster);
       const selected = cluster === "global" ? ["--global"] : ["--region", cluster];
       expect(await outputOf(patinaAs(user, "checkpoint", "list", url, "--key-file", key))).toContain(cluster);

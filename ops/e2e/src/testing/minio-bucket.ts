@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ObjectStore, openObjectStore, type StoreRole } from "@patina/checkpoint";
 import { type MinioServer, startMinioServer } from "@patina/checkpoint/testing";
-import { outputOf, runPatina } from "@patina/testkit";
+import { manualBlocks, outputOf, runPatina } from "@patina/testkit";
 
 export const BUCKET = "minio/backups";
 
@@ -55,12 +55,16 @@ export class MinioBucket {
     await this.grant(user, prefix, role);
   }
 
+  /** Runs the manual's commands for MinIO, with these names in place of its examples. */
   async grant(user: string, prefix: string, role: StoreRole = "full"): Promise<void> {
-    const name = `${prefix}-${role}`;
+    const name = `backups-${prefix}-${role}`;
     const file = join(this.server.dir, `${name}.json`);
     writeFileSync(file, await outputOf(runPatina(["checkpoint", "policy", this.url(prefix), "--role", role])));
-    await this.server.mc(["admin", "policy", "create", "minio", name, file]);
-    await this.server.mc(["admin", "policy", "attach", "minio", name, "--user", user]);
+    const values: Record<string, string> = { "my-bucket-patina": name, "policy.json": file, patina: user };
+    for (const command of manualBlocks("operate/backups#Using S3", "sh").join("").split("\n")) {
+      const [program, ...words] = command.split(" ");
+      if (program === "mc") await this.server.mc(words.map((word) => values[word] ?? word));
+    }
   }
 
   async disable(user: string): Promise<void> {

@@ -45,7 +45,7 @@ export const PLANTED_GUARANTEES = [
   {
     name: "leases: rows return from before an earlier rollback",
     file: "packages/backup/src/salvage/leases.ts",
-    from: " || oldGeneration !== record.parent",
+    from: " || oldGeneration < oldestKeptGeneration(record, comparison.node)",
     to: "",
     test: "packages/backup/src/leased-rows.slow.test.ts",
   },

@@ -72,3 +72,4 @@ export {
   type Rules,
 } from "./rewrite/decide.js";
 export { S3_LIMITS } from "./store/open-store.js";
+export { oldestKeptGeneration } from "./salvage/leases.js";

@@ -62,10 +62,14 @@ async function checkpointOf(host: number): Promise<Manifest> {
   return takeCheckpoint({ objects, cluster: "iad", path, facts });
 }
 
-async function rollBack(keepLeased: boolean, generation = 2): Promise<void> {
+async function rollBack(
+  keepLeased: boolean,
+  generation = 2,
+  keepLeasedFrom: Record<string, number> = {},
+): Promise<void> {
   const floor = String(timestampFloorOf(checkpoint, (nowMs += 1000)));
   const record = { generation, parent: generation - 1, reason: "test", by: "test", atMs: nowMs };
-  await openGeneration(objects, "iad", { ...record, manifestId: checkpoint.id, floor, keepLeased });
+  await openGeneration(objects, "iad", { ...record, manifestId: checkpoint.id, floor, keepLeased, keepLeasedFrom });
 }
 
 async function start(host: number, more: Partial<StartOptions> = {}): Promise<void> {
@@ -148,6 +152,18 @@ test("an agent that missed an earlier rollback does not bring its rows back", as
   await rollBack(true, 3);
   await start(1);
   expect(machines()).toEqual(REVERTED);
+});
+
+test.each([
+  ["keeps its rows if the record names it", { [nodeOf(1)]: 1 }, KEPT],
+  ["keeps no rows if the record names another agent", { [nodeOf(2)]: 1 }, REVERTED],
+  ["keeps no rows from before the generation that the record gives", { [nodeOf(1)]: 2 }, REVERTED],
+])("an agent that skips overtaken rollbacks %s", async (_, keepLeasedFrom, expected) => {
+  await rollBack(true);
+  await rollBack(true, 3);
+  await rollBack(true, 4, keepLeasedFrom);
+  await start(1);
+  expect(machines()).toEqual(expected);
 });
 
 test("an agent without its old database gets the checkpoint's rows", async () => {

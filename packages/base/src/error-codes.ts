@@ -224,7 +224,7 @@ export const ERRORS = {
     means: "One of the checkpoint's objects is missing or was modified, or the checkpoint's rows do not match its digest.",
     remedy: "Restore another checkpoint: ops/runbooks/damaged-checkpoint.md." },
   "checkpoint-conflict": { http: 409, exit: EXIT.conflict,
-    means: "Another restore has already started this generation.",
+    means: "Another restore has already started this generation, or has overtaken this restore with a later one.",
     remedy: "Let the other restore finish. If it restores the wrong state, restore again." },
   "moves-forgotten": { http: 409, exit: EXIT.conflict,
     means: "The region may no longer have records of all machine moves since that time, so a machine could be duplicated or lost.",

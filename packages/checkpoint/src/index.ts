@@ -36,7 +36,7 @@ export { ACCESS_REQUEST_MS, probeAccess } from "./doctor/probe-access.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";
 export { withManifestCache } from "./manifest/manifest-cache.js";
-export type { GenerationRecord } from "./manifest/generation-record.js";
+export { type GenerationRecord, readGeneration } from "./manifest/generation-record.js";
 export {
   initialCheckpointOf,
   readLatestGenerationRecord,

@@ -1,10 +1,9 @@
 /** What agents serve and refuse while they switch to restored data in turns. */
 import { setTimeout as delay } from "node:timers/promises";
-import { placeOf } from "@patina/backup";
-import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { workerInTurn } from "../testing/restores.js";
 
 const SAMPLE_MS = 200;
 const APPS = ["at-iad-1", "at-iad-2", "at-iad-3"];
@@ -37,12 +36,6 @@ async function untilListed(fleet: Fleet): Promise<void> {
     const { results } = await lookupsDuring(fleet.hosts(), Promise.resolve());
     return results.join() === "found passing";
   });
-}
-
-async function workerInTurn(fleet: Fleet, turn: number): Promise<Host> {
-  const hosts = fleet.hosts("iad");
-  const nodes = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.getDigest)).node));
-  return must(hosts[nodes.findIndex((node) => placeOf(node, nodes).ahead.length === turn)], "an agent in that turn");
 }
 
 describe.each([0, 1])("three workers with %i routers", (routers) => {

@@ -63,7 +63,7 @@ export async function settleLeases(
   }
   if (comparison.leases.length === 0) return;
   // An agent that has missed an earlier restore may still have the bad rows that the earlier restore removed.
-  if (record.keepLeased !== true || oldGeneration !== record.parent)
+  if (record.keepLeased !== true || oldGeneration < oldestKeptGeneration(record, comparison.node))
     return writeDurably(join(dirname(restored), REVERTED_FILE), JSON.stringify(revertedOf(comparison, record)));
 
   // The writes are dated as early as possible, so that they lose against what other agents have written since.
@@ -72,6 +72,14 @@ export async function settleLeases(
   const lines = unfit.map((row) => `${JSON.stringify(row)}\n`);
   writeDurably(join(dirname(restored), UNFIT_ROWS_FILE), lines.join(""), 0o600);
   say("saved the leased rows that do not fit the restored database", { rows: unfit.length, file: UNFIT_ROWS_FILE });
+}
+
+/** The oldest generation from which this node carries over its leases, if the restore keeps leased rows. */
+export function oldestKeptGeneration(
+  { parent, keepLeasedFrom }: Pick<GenerationRecord, "parent" | "keepLeasedFrom">,
+  node: string,
+): number {
+  return keepLeasedFrom?.[node] ?? parent;
 }
 
 function revertedOf({ leases }: LeaseComparison, { floor }: GenerationRecord): Reverted {

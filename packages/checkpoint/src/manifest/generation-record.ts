@@ -27,6 +27,11 @@ const generationSchema = z.object({
   floor: z.string().regex(/^\d{1,20}$/),
   /** Whether each agent carries over its leases and their rows. Releases up to 0.5.0 ignore this field. */
   keepLeased: z.boolean().optional(),
+  /**
+   * By node id, the oldest generation from which an agent carries over its leases, where that is not `parent`. Such an
+   * agent had yet to apply the previous restore. Releases up to 0.6.0 ignore this field.
+   */
+  keepLeasedFrom: z.record(z.string(), z.number()).optional(),
   atMs: timeSchema,
   by: z.string(),
   /** The node ids of the agents that were running. Commands of 0.5.0 and earlier omit this field and the next. */

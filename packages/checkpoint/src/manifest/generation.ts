@@ -31,6 +31,7 @@ export interface OpenGeneration {
   readonly atMs: number;
   readonly by: string;
   readonly keepLeased?: boolean;
+  readonly keepLeasedFrom?: Record<string, number>;
   readonly running?: string[];
   readonly inTurns?: boolean;
   /** The JSON state that the restore command needs to resume after an interruption. */

@@ -17,6 +17,7 @@ import { API } from "@patina/contract";
 import { agentsOfCluster, type FleetAgent, mapLimited, isUnreachable } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import { quarantinedDataDirOf } from "./local-agents.js";
+import type { OvertakingWatch } from "./overtaken.js";
 import type { RestoreCluster, RestorePlan, RestoredAgent } from "./request.js";
 import { namesOf, describeAgent, triggerGenerationCheck, ANSWER_WITHIN_MS } from "./running-agents.js";
 
@@ -36,12 +37,14 @@ const UNREACHABLE = "is unreachable; it restores itself when it starts";
 
 /**
  * Tells every reachable agent about the new generation, including any that appears meanwhile, and waits until they are
- * ready in it. `launched` has the URLs of agents that have just been started. Throws `agent-unreachable` on a timeout.
+ * ready in it. `launched` has the URLs of agents that have just been started. Throws `agent-unreachable` on a timeout,
+ * and `checkpoint-conflict` if a later restore overtakes this one.
  */
 export async function switchAgentsToGeneration(
   restore: RestoreCluster,
   plan: RestorePlan,
   launched: readonly string[],
+  watch: OvertakingWatch,
 ): Promise<RestoredAgent[]> {
   const { fleet, cluster, say } = restore;
   if (restore.isAtOnce === true && plan.switching?.inTurns === true)
@@ -58,14 +61,20 @@ export async function switchAgentsToGeneration(
   const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);
   const deadlineMs = systemNow().monotonicMs + TURN_LIMITS.settleMs + RESTART_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
   for (;;) {
+    let newestSeen = plan.generation;
     await mapLimited(pending(), async (agent) => {
       const state = await advance(agent, plan, told);
+      if (typeof state === "object") {
+        newestSeen = Math.max(newestSeen, state.laterGeneration);
+        return;
+      }
       if (state !== undefined) awaitedUrls.add(agent.api);
       const stateIfSilent = awaitedUrls.has(agent.api) ? RESTARTING : UNREACHABLE;
       const text = state ?? stateIfSilent;
       if (states.get(agent) !== text) say(`${agent.name} ${text}`);
       states.set(agent, text);
     });
+    await watch.poll(newestSeen);
     const late = pending().filter(({ api }) => awaitedUrls.has(api));
     if (late.length === 0) break;
     if (systemNow().monotonicMs > deadlineMs) {
@@ -83,23 +92,27 @@ export async function switchAgentsToGeneration(
 }
 
 /**
- * Prompts the agent to switch if it has not yet, and describes its progress. Returns undefined if it does not respond.
+ * Prompts the agent to switch if it has not yet, and describes its progress, unless it knows of a later generation.
+ * Returns undefined if it does not respond.
  */
 async function advance(
   agent: FleetAgent,
   { cluster, generation }: RestorePlan,
   told: Set<FleetAgent>,
-): Promise<string | undefined> {
+): Promise<string | { readonly laterGeneration: number } | undefined> {
   try {
     const runningAgent = await describeAgent(agent, cluster);
     if (runningAgent === undefined) return undefined;
+    if (runningAgent.generation > generation) return { laterGeneration: runningAgent.generation };
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { ready, restore: stage } = await client.call(API.getReadiness);
     // Even a waiting agent is told once, because it may be waiting for an earlier restore.
     const isInLine = told.has(agent) && (stage === "downloading" || stage === "waiting");
     if (runningAgent.generation < generation && !isInLine) {
       told.add(agent);
-      if ((await triggerGenerationCheck(agent)) >= generation) return `has found generation ${generation}`;
+      const found = await triggerGenerationCheck(agent);
+      if (found > generation) return { laterGeneration: found };
+      if (found === generation) return `has found generation ${generation}`;
       return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
     }
     if (stage !== undefined) return STAGES[stage];

@@ -44,7 +44,7 @@ export async function buildAndCommit(
     async (database) => {
       const plan = {
         ...(await planOf(restore, database, running, generation)),
-        ...(await planLeases(restore, database.database, running)),
+        ...(await planLeases(restore, objects, database, running, generation)),
         ...(mayBeRunning && { mayBeRunning }),
       };
       if (restore.isDryRun === true) return { plan };
@@ -63,7 +63,7 @@ export async function buildAndCommit(
   say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
   return withInitialDatabase(restore, storeWithFixedList, { running: first.retryWith, generation }, async (rebuilt) => {
     const plan = await planOf(restore, rebuilt, first.retryWith, generation);
-    const leases = await planLeases(restore, rebuilt.database, first.retryWith);
+    const leases = await planLeases(restore, objects, rebuilt, first.retryWith, generation);
     return commit(restore, objects, rebuilt, first.retryWith, { ...plan, ...leases });
   });
 }
@@ -79,7 +79,7 @@ async function commit(
   running: readonly RunningAgent[],
   confirmed: RestorePlan,
 ): Promise<RestorePlan> {
-  const plan = await keepLeasedRows(restore, database, running, confirmed);
+  const plan = await keepLeasedRows(restore, objects, database, running, confirmed);
   const { say } = restore;
   const { generation } = plan;
   say(`storing it in ${objects.url}`);

@@ -7,7 +7,9 @@ import { timestampFloorOf } from "@patina/backup";
 import { messageOf } from "@patina/base";
 import {
   finishedKey,
+  type GenerationRecord,
   isUnreadable,
+  readGeneration,
   readLatestGenerationRecord,
   listCheckpoints,
   type Manifest,
@@ -27,6 +29,8 @@ import type { RunningAgent } from "./running-agents.js";
  * means a new restore.
  */
 const RESUMED_WITHIN_MS = 3_600_000;
+/** A new cluster starts in generation 1, which has no record. */
+const FIRST_RESTORED_GENERATION = 2;
 
 const resumeSchema = z.object({ request: z.string(), plan: planSchema });
 
@@ -101,6 +105,7 @@ export async function openNextGeneration(
     reason: requester?.reason ?? reason,
     manifestId: initialCheckpoint.id,
     ...(restore.keepsLeased === true && { keepLeased: true }),
+    ...(plan.leased?.keptFrom && { keepLeasedFrom: plan.leased.keptFrom }),
     // All writes of the new generation must have timestamps above this floor.
     floor: String(timestampFloorOf(initialCheckpoint, atMs)),
     atMs,
@@ -112,18 +117,35 @@ export async function openNextGeneration(
   });
 }
 
+export interface InterruptedRun {
+  readonly plan: RestorePlan;
+  /** The newest restore, if another has been committed since. */
+  readonly overtakenBy: GenerationRecord | undefined;
+}
+
 /**
- * Returns the plan of an unfinished run of the same request, if there is one. Opening another generation instead would
- * discard everything written since that run.
+ * Returns the last run of the same request, if it is unfinished. Opening another generation instead would discard
+ * everything written since that run, and revert any restore that has followed it.
  */
-export async function interruptedPlan(restore: RestoreCluster, objects: ObjectStore): Promise<RestorePlan | undefined> {
+export async function interruptedRun(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+): Promise<InterruptedRun | undefined> {
+  const { cluster } = restore;
   try {
-    const opened = await readLatestGenerationRecord(objects, restore.cluster);
-    if (opened?.resume === undefined || (await objects.now()) - opened.atMs > RESUMED_WITHIN_MS) return undefined;
-    const { data: earlierRun } = resumeSchema.safeParse(JSON.parse(opened.resume));
-    if (earlierRun?.request !== requestIdentity(restore)) return undefined;
-    const finishedMarker = await objects.head(finishedKey(restore.cluster, opened.generation));
-    return finishedMarker === undefined ? earlierRun.plan : undefined;
+    const newest = await readLatestGenerationRecord(objects, cluster);
+    if (newest === undefined) return undefined;
+    const sinceMs = (await objects.now()) - RESUMED_WITHIN_MS;
+    let opened: GenerationRecord | undefined = newest;
+    while (opened !== undefined && opened.atMs >= sinceMs) {
+      const { data: run } = resumeSchema.safeParse(JSON.parse(opened.resume ?? "null"));
+      if (run?.request === requestIdentity(restore)) {
+        const isFinished = (await objects.head(finishedKey(cluster, opened.generation))) !== undefined;
+        return isFinished ? undefined : { plan: run.plan, overtakenBy: opened === newest ? undefined : newest };
+      }
+      opened = await previousRestore(objects, cluster, opened.generation);
+    }
+    return undefined;
   } catch (thrown) {
     // A damaged record cannot be resumed, but a new generation will supersede it.
     if (thrown instanceof SyntaxError || isUnreadable(thrown)) return undefined;
@@ -131,7 +153,23 @@ export async function interruptedPlan(restore: RestoreCluster, objects: ObjectSt
   }
 }
 
-export async function markFinished(objects: ObjectStore, { cluster, generation }: RestorePlan): Promise<void> {
+/** Returns the record of the restore just before this generation, unless there was none or it cannot be read. */
+export async function previousRestore(
+  objects: ObjectStore,
+  cluster: string,
+  generation: number,
+): Promise<GenerationRecord | undefined> {
+  if (generation <= FIRST_RESTORED_GENERATION) return undefined;
+  return readGeneration(objects, cluster, generation - 1).catch((thrown: unknown) => {
+    if (!isUnreadable(thrown)) throw thrown;
+    return undefined;
+  });
+}
+
+export async function markFinished(
+  objects: ObjectStore,
+  { cluster, generation }: Pick<RestorePlan, "cluster" | "generation">,
+): Promise<void> {
   await objects.putIfAbsent(finishedKey(cluster, generation), Buffer.from('{"fmt":1}'));
 }
 

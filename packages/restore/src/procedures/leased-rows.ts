@@ -8,13 +8,17 @@
 import { PatinaClient } from "@patina/api/client";
 import { revocationTimesByNode } from "@patina/backup";
 import { AppError, messageOf, originNode } from "@patina/base";
+import type { ObjectStore } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import { carryOverLeases, compareLeases, describeImage, type LeaseComparison } from "@patina/database";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { select } from "../rewrite/exact-query.js";
+import { previousRestore } from "./generations.js";
+import { type LeaseSources, leaseSources } from "./lease-sources.js";
 import type { InitialDatabase } from "./opening.js";
 import { revokedHostsOf } from "./replica-records.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import { ANSWER_WITHIN_MS, namesOf, type RunningAgent } from "./running-agents.js";
 
 /** An agent that hangs must not hold up the restore. */
 const QUERY_SECONDS_MAX = 15;
@@ -33,11 +37,13 @@ export function assertCanKeepLeased({ keepsLeased, cluster, mode }: RestoreClust
 /** Returns the plan's field `leased`, unless there is nothing to say about leases. */
 export async function planLeases(
   restore: RestoreCluster,
-  database: string,
+  objects: ObjectStore,
+  { database }: InitialDatabase,
   running: readonly RunningAgent[],
+  generation: number,
 ): Promise<Pick<RestorePlan, "leased">> {
   if (restore.cluster === GLOBAL_CLUSTER) return {};
-  const { leased } = await compareAgents(restore, database, running);
+  const { leased } = await compareAgents(restore, database, await findSources(restore, objects, running, generation));
   const isEmpty = Object.keys(leased.rows).length + leased.unread.length === 0;
   return isEmpty && !leased.isKept ? {} : { leased };
 }
@@ -48,12 +54,14 @@ export async function planLeases(
  */
 export async function keepLeasedRows(
   restore: RestoreCluster,
+  objects: ObjectStore,
   { database, origin, atMs }: InitialDatabase,
   running: readonly RunningAgent[],
   plan: RestorePlan,
 ): Promise<RestorePlan> {
   if (restore.keepsLeased !== true) return plan;
-  const { comparisons, leased } = await compareAgents(restore, database, running);
+  const sources = await findSources(restore, objects, running, plan.generation);
+  const { comparisons, leased } = await compareAgents(restore, database, sources);
   const editor = { node: originNode(origin), wallMs: atMs };
   const unfit = comparisons.flatMap((comparison) => carryOverLeases(database, comparison, editor));
   if (unfit.length > 0)
@@ -63,18 +71,35 @@ export async function keepLeasedRows(
   return { ...plan, digest, rows, leased };
 }
 
-async function compareAgents(
-  { cluster, keepsLeased = false, say }: RestoreCluster,
-  database: string,
+async function findSources(
+  { cluster }: RestoreCluster,
+  objects: ObjectStore,
   running: readonly RunningAgent[],
-): Promise<{ comparisons: LeaseComparison[]; leased: NonNullable<RestorePlan["leased"]> }> {
+  generation: number,
+): Promise<LeaseSources<RunningAgent>> {
+  const parent = generation - 1;
   const revoked = revocationTimesByNode(await revokedHostsOf(running, cluster));
   const trusted = running.filter(({ node }) => !revoked.has(node));
-  // An agent that has missed a restore may still have the bad rows that the restore removed.
-  const newest = Math.max(...trusted.map(({ generation }) => generation));
-  const current = trusted.filter(({ generation }) => generation === newest);
+  const holders = await mapLimited(trusted, async (agent) => ({
+    ...agent,
+    isInLine: agent.generation < parent && (await isAwaitingTurn(agent)),
+  }));
+  return leaseSources(holders, parent, await previousRestore(objects, cluster, generation));
+}
+
+async function isAwaitingTurn({ api }: RunningAgent): Promise<boolean> {
+  const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+  const stage = (await client.call(API.getReadiness).catch(() => undefined))?.restore;
+  return stage === "downloading" || stage === "waiting";
+}
+
+async function compareAgents(
+  { keepsLeased = false, say }: RestoreCluster,
+  database: string,
+  { kept, unreverted, outdated, keepLeasedFrom }: LeaseSources<RunningAgent>,
+): Promise<{ comparisons: LeaseComparison[]; leased: NonNullable<RestorePlan["leased"]> }> {
   const unread: string[] = [];
-  const results = await mapLimited(current, async ({ api, name }) => {
+  const results = await mapLimited(kept, async ({ api, name }) => {
     const client = new PatinaClient(api);
     try {
       return [await compareLeases(async (...query) => select(client, ...query, QUERY_SECONDS_MAX), database)];
@@ -87,5 +112,10 @@ async function compareAgents(
   const comparisons = results.flat();
   const changed = comparisons.flatMap(({ leases }) => leases).filter(({ rows }) => rows.length > 0);
   const rows = Object.fromEntries(changed.map((lease) => [lease.name, lease.rows.length]));
-  return { comparisons, leased: { isKept: keepsLeased, rows, unread: unread.sort() } };
+  const exceptions = keepsLeased && {
+    ...(unreverted.length > 0 && { unreverted: namesOf(unreverted) }),
+    ...(outdated.length > 0 && { outdated: namesOf(outdated) }),
+    ...(Object.keys(keepLeasedFrom).length > 0 && { keptFrom: keepLeasedFrom }),
+  };
+  return { comparisons, leased: { isKept: keepsLeased, rows, unread: unread.sort(), ...exceptions } };
 }

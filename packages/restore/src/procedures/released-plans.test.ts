@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { must } from "@patina/base";
 import { generationKey, MemoryObjectStore, readLatestGenerationRecord } from "@patina/checkpoint";
 import { expect, test } from "vitest";
-import { interruptedPlan } from "./generations.js";
+import { interruptedRun } from "./generations.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 
 type Request = Pick<RestoreCluster, "reason" | "mode" | "cluster" | "keepsLeased">;
@@ -33,7 +33,7 @@ async function resume(release: string, generation: number, request: Request): Pr
   };
 
   expect(await readLatestGenerationRecord(objects, request.cluster)).toMatchObject(record);
-  const resumed = await interruptedPlan(restore, objects);
+  const resumed = (await interruptedRun(restore, objects))?.plan;
   expect(resumed).toMatchObject(plan);
   return resumed;
 }

@@ -3,7 +3,7 @@
  * operator's request, `RestorePlan` describes the data that the cluster will get, and `RestoredCluster` is the outcome.
  */
 import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
-import type { Fleet } from "@patina/operator";
+import type { Fleet, MovesFound } from "@patina/operator";
 import type { EventStart } from "@patina/database";
 import { z } from "zod";
 
@@ -103,7 +103,19 @@ export const planSchema = z.object({
    * How many of the changed rows each lease covers, and whether they are kept instead of reverted. `unread` names the
    * running agents whose leases could not be read.
    */
-  leased: z.object({ isKept: z.boolean(), rows: counts, unread: z.array(z.string()) }).optional(),
+  leased: z
+    .object({
+      isKept: z.boolean(),
+      rows: counts,
+      unread: z.array(z.string()),
+      /** Names the agents whose rows are kept although the previous restore is about to revert them. */
+      unreverted: z.string().optional(),
+      /** Names the running agents whose rows are not kept, because they have missed a restore. */
+      outdated: z.string().optional(),
+      /** By node id, the generation whose rows are kept, for the agents that have yet to apply the previous restore. */
+      keptFrom: counts.optional(),
+    })
+    .optional(),
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
   /** How the running agents, given by node id, restart. `older` names those whose release cannot take turns. */
@@ -144,6 +156,8 @@ export interface RestoredCluster extends RestorePlan {
   readonly started: boolean;
   /** The running routers that did not serve the restored data in time. */
   readonly routersBehind: readonly string[];
+  /** The result of settling machine moves. It is set only for a region whose agents are running. */
+  readonly moves?: MovesFound | undefined;
   /**
    * How far an interrupted run had got, if this run resumed it:
    * - `opened`: the restore was committed.

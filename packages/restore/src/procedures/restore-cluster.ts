@@ -8,14 +8,15 @@
  */
 import { backUpAndRecreateRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { findRegionAgent } from "@patina/operator";
+import { findRegionAgent, GLOBAL_CLUSTER, settleMoves } from "@patina/operator";
 import { switchAgentsToGeneration } from "./agents.js";
 import { buildAndCommit } from "./commit-restore.js";
 import { openFleetStore } from "./fleet-store.js";
 import { presentMs, assertTimeNotInFuture, checkpointIfAhead } from "./future-timestamps.js";
-import { interruptedPlan, markFinished, nextGeneration } from "./generations.js";
+import { interruptedRun, markFinished, nextGeneration } from "./generations.js";
 import { assertCanKeepLeased } from "./leased-rows.js";
 import { startLocalAgents } from "./local-agents.js";
+import { overtakenError, OvertakingWatch } from "./overtaken.js";
 import { assertClusterState } from "./preconditions.js";
 import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
 import { waitForRouters } from "./routers.js";
@@ -23,8 +24,8 @@ import { findRunningAgents, type RunningAgent } from "./running-agents.js";
 
 /**
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
- * `checkpoint-conflict` before anything is changed. After any other error or a kill, the same request finishes the
- * work.
+ * `checkpoint-conflict` before anything is changed. After the commit, `checkpoint-conflict` means that a later restore
+ * has overtaken this one. After any other error or a kill, the same request finishes the work.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;
@@ -36,7 +37,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   await assertTimeNotInFuture(objects, restore.from);
 
   // If an earlier run was interrupted after its commit, this run only finishes that plan.
-  const earlierPlan = await interruptedPlan(restore, objects);
+  const earlierPlan = await planToResume(restore, objects);
   const resumed = earlierPlan && describeEarlierRun(earlierPlan, running);
   if (earlierPlan !== undefined) {
     say(`an earlier run has opened generation ${earlierPlan.generation}, and did not finish`);
@@ -44,20 +45,47 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const plan = earlierPlan ?? (await planAndCommit(restore, objects, running));
   if (isDryRun) return { ...plan, ...resumed, agents: [], started: false, routersBehind: [] };
   restore.onStage?.("open", plan.generation);
+  return { ...plan, ...resumed, ...(await finishRestore(restore, objects, plan)) };
+}
 
+/** Returns the plan of an interrupted run. Throws `checkpoint-conflict` if that run was overtaken, but only once. */
+async function planToResume(restore: RestoreCluster, objects: ObjectStore): Promise<RestorePlan | undefined> {
+  const run = await interruptedRun(restore, objects);
+  if (run?.overtakenBy === undefined) return run?.plan;
+  const later = { generation: run.overtakenBy.generation, operatorRestore: run.overtakenBy };
+  if (restore.isDryRun !== true) return new OvertakingWatch(objects, run.plan).fail(later);
+  const { message } = overtakenError(run.plan, later);
+  restore.say(`${message}. The next run only reports that, and the run after it carries out this plan`);
+  return undefined;
+}
+
+/** Takes the steps that follow the commit, for as long as the restore is the cluster's newest. */
+async function finishRestore(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  plan: RestorePlan,
+): Promise<Pick<RestoredCluster, "agents" | "started" | "routersBehind" | "moves">> {
+  const { fleet, cluster, say } = restore;
+  const watch = new OvertakingWatch(objects, plan);
   // Make a spare copy of the record that opened the generation. If it were lost, the next agent to start would load
   // the data from before the restore.
   await backUpAndRecreateRecords(objects, cluster);
+  await watch.check();
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
-  const agents = await switchAgentsToGeneration(restore, plan, launched);
+  const agents = await switchAgentsToGeneration(restore, plan, launched, watch);
   // An agent has "begun anew" once it has restarted with the restored data, and is ready.
   const started = agents.some(({ state }) => state === "begun anew");
 
   if (started && fleet.global.length > 0) say("waiting for the routers");
-  const routersBehind = started ? await waitForRouters(fleet, plan) : [];
+  const routersBehind = started ? await waitForRouters(fleet, plan, watch) : [];
+  await watch.check();
+  // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
+  // move.
+  const moves = started && cluster !== GLOBAL_CLUSTER ? await settleMoves({ fleet, mayWrite: true }) : undefined;
+  if (moves !== undefined) await watch.check();
   await markFinished(objects, plan);
-  return { ...plan, ...resumed, agents, started, routersBehind };
+  return { agents, started, routersBehind, moves };
 }
 
 /** Checks the cluster, builds its new state, and commits it. A dry run only returns the plan. */

@@ -18,6 +18,7 @@ import {
   mapLimited,
 } from "@patina/operator";
 import { systemNow } from "@patina/system";
+import type { OvertakingWatch } from "./overtaken.js";
 import type { RestorePlan } from "./request.js";
 
 export interface KnownRegion {
@@ -60,9 +61,10 @@ export async function isReachableFromRouter(fleet: Fleet, region: string): Promi
  * Waits for the routers, and returns the names of running routers that did not catch up in time. That is not an error,
  * because a region works without them.
  */
-export async function waitForRouters(fleet: Fleet, plan: RestorePlan): Promise<string[]> {
+export async function waitForRouters(fleet: Fleet, plan: RestorePlan, watch: OvertakingWatch): Promise<string[]> {
   const deadlineMs = systemNow().monotonicMs + FOLLOWED_WITHIN_MS;
   for (let behind: readonly FleetAgent[] = fleet.global; ; await delay(POLL_MS)) {
+    await watch.poll();
     const stillBehind = await mapLimited(behind, async (router) =>
       (await isBehind(router, fleet, plan)) ? [router] : [],
     );

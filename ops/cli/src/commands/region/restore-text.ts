@@ -95,6 +95,12 @@ function leaseLines({ leased }: RestorePlan): string[] {
     lines.push(
       `warning: leases cover ${changed}. Dead machines may return, and running machines may disappear. Add --keep-leased unless these rows are the bad data`,
     );
+  if (leased.unreverted !== undefined)
+    lines.push(
+      `warning: the previous restore reverts leased rows. These agents have yet to apply it, and keep their rows only if this restore commits before their turn: ${leased.unreverted}`,
+    );
+  if (leased.outdated !== undefined)
+    lines.push(`warning: these agents have missed a restore, so their leased rows are not kept: ${leased.outdated}`);
   const unread = abbreviatedList(leased.unread.slice(0, NAMED_MAX), leased.unread.length);
   if (leased.unread.length > 0) lines.push(`warning: the leased rows of ${unread} could not be counted`);
   return lines;

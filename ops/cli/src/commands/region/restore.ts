@@ -7,7 +7,7 @@
  */
 import { openSource } from "@patina/backup";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
-import { agentsOf, callerName, type Fleet, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/operator";
+import { agentsOf, callerName, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import {
   readmitRegion,
   removeOwnTempDirs,
@@ -57,12 +57,12 @@ export async function restore(cluster: string, options: RestoreFlags): Promise<v
           note,
         );
   const mode = replace === true ? "replace" : "restore";
-  const { result, took, moves } = await runRestore({ cluster, action: "restore" }, options, async (common) =>
+  const { result, took } = await runRestore({ cluster, action: "restore" }, options, async (common) =>
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),
   );
-  print(output, { ...result, moves }, () => {
+  print(output, result, () => {
     if (dryRun === true) return dryRunText(result, mode);
-    return restoredText(result, took) + (moves ? movesText(moves) : "");
+    return restoredText(result, took) + (result.moves ? movesText(result.moves) : "");
   });
   if (dryRun === true || result.started) return;
   note(
@@ -99,10 +99,10 @@ export async function readmit(region: string, options: RunFlags): Promise<void> 
 }
 
 /** Prints the result of a rollback. In its JSON, `rows` counts the changed rows rather than all restored rows. */
-function printRolledBack({ output, dryRun }: RunFlags, { result, took, moves }: RestoreOutcome): void {
-  print(output, { ...result, rows: result.changed, moves }, () => {
+function printRolledBack({ output, dryRun }: RunFlags, { result, took }: RestoreOutcome): void {
+  print(output, { ...result, rows: result.changed }, () => {
     if (dryRun === true) return dryRunText(result, "rollback");
-    return rolledBackText(result, took) + (moves ? movesText(moves) : "");
+    return rolledBackText(result, took) + (result.moves ? movesText(result.moves) : "");
   });
 }
 
@@ -115,13 +115,11 @@ interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
 interface RestoreOutcome {
   readonly result: RestoredCluster;
   readonly took: string;
-  /** The result of settling machine moves. It is set only for a region whose agents are running. */
-  readonly moves: MovesFound | undefined;
 }
 
 /**
- * Runs a restore procedure with progress output and confirmation, and then settles the machine moves that it affected.
- * `isConfirmed` means that the caller has already shown its own plan.
+ * Runs a restore procedure with progress output and confirmation. `isConfirmed` means that the caller has already
+ * shown its own plan.
  */
 async function runRestore(
   { cluster, action, isConfirmed = false }: { cluster: string; action: string; isConfirmed?: boolean },
@@ -159,35 +157,30 @@ async function runRestore(
   }).finally(() => progress.end());
   // A dry run never calls `confirm`, so its plan is printed here. Nothing is confirmed.
   if (dryRun === true) await confirmUnlessDryRun(options, planLines(result, fleet, isCopyOfOtherFleet));
-  const moves = await reconcileWithFleet(fleet, cluster, result, options);
-  return { result, moves, took: seconds(systemNow().monotonicMs - began) };
+  await reportDisagreements(fleet, cluster, result, options);
+  return { result, took: seconds(systemNow().monotonicMs - began) };
 }
 
-/** Repairs or reports what other clusters now disagree about. Returns the machine moves, if it could settle them. */
-async function reconcileWithFleet(
+/** Reports what other clusters now disagree about. */
+async function reportDisagreements(
   fleet: Fleet,
   cluster: string,
   result: RestoredCluster,
   options: RunFlags,
-): Promise<MovesFound | undefined> {
+): Promise<void> {
   if (result.routersBehind.length > 0) {
     note(
       `These routers have not caught up yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
     );
   }
-  if (cluster === GLOBAL_CLUSTER) return undefined;
-  const isRunningRegion = result.started;
-  // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
-  // move.
-  const moves = isRunningRegion ? await settleMoves({ fleet, mayWrite: true }) : undefined;
+  if (cluster === GLOBAL_CLUSTER) return;
   const isOlderThanMoveNotes = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
   if (isOlderThanMoveNotes)
     note(
       "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );
   // The global index may still list apps that the restored region no longer has.
-  if (isRunningRegion) await warnOfStaleIndexApps(fleet, cluster, options);
-  return moves;
+  if (result.started) await warnOfStaleIndexApps(fleet, cluster, options);
 }
 
 /** The stage is `opening` while the new generation is being committed, and `open` once that has succeeded. */

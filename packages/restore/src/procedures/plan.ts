@@ -8,6 +8,7 @@ import { tipOf } from "@patina/backup";
 import { INITIAL_CHECKPOINT_GENERATION, type Chain } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { describeImage, parseSchema, quoteName } from "@patina/database";
+import { planEvictions } from "./evictions.js";
 import type { InitialDatabase } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
@@ -58,6 +59,7 @@ export async function planOf(
     running: running.map(({ api }) => api),
     ...schemaEffects,
     ...(await planSwitching(restore, running)),
+    ...(await planEvictions(restore, running)),
     ...(ownTables === undefined ? {} : { ownTables }),
   };
 }

@@ -130,6 +130,8 @@ export const planSchema = z.object({
       unsettled: z.string().optional(),
     })
     .optional(),
+  /** The hosts that are evicted because they are not running, and the first of the apps that run only there. */
+  evicted: z.object({ hosts: names, apps: names, appCount: z.number() }).optional(),
   /** Set if no agent responded, although the cluster took this checkpoint recently. Running agents are rolled back. */
   mayBeRunning: z.object({ checkpoint: z.string(), ageSeconds: z.number() }).optional(),
   /** How the running agents' schema files differ from the restored schema. Absent if they all match. */

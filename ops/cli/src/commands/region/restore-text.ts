@@ -2,6 +2,7 @@
  * Words the plan and the result of `patina region restore` and `patina region rollback`. The plan has one line per
  * consequence, such as "restart its 3 running agents".
  */
+import { printable } from "@patina/base";
 import { abbreviatedList, clusterFlag } from "@patina/health";
 import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
 import { type RestoredCluster, type RestorePlan, switchingLines } from "@patina/restore";
@@ -11,7 +12,7 @@ import { counted, renderTable } from "../../output.js";
 export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const schemas = schemaLines(plan);
-  const restart = [...restartLines(plan, fleet), ...switchingLines(plan)];
+  const restart = [...restartLines(plan, fleet), ...switchingLines(plan), ...evictionLines(plan)];
   if (checkpoint === null)
     return ["discard the index, and build it from the regions", ...userTableLines(plan), ...restart, ...schemas];
   const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...restart];
@@ -34,6 +35,18 @@ function restartLines({ cluster, running, mayBeRunning }: RestorePlan, fleet: Fl
   if (mayBeRunning !== undefined)
     lines.push(
       `warning: no agent of ${cluster} responds, but one took a checkpoint ${mayBeRunning.ageSeconds} s ago. Any agents that are still running will be ROLLED BACK`,
+    );
+  return lines;
+}
+
+function evictionLines({ cluster, evicted }: RestorePlan): string[] {
+  if (evicted === undefined) return [];
+  const { hosts, apps, appCount } = evicted;
+  const verb = hosts.length === 1 ? "is" : "are";
+  const lines = [`evict ${counted(hosts.length, "host")} that ${verb} not running: ${printable(hosts.join(", "))}`];
+  if (appCount > 0)
+    lines.push(
+      `warning: ${counted(appCount, "app")} ${appCount === 1 ? "runs" : "run"} only there, and will have no endpoints in ${cluster} until a host returns: ${printable(abbreviatedList(apps, appCount))}`,
     );
   return lines;
 }

@@ -5,6 +5,7 @@
  * The operator declares apps by name, such as `db`, or by a pattern in which `*` stands for any text, such as `*-db`.
  * Case is ignored, because DNS and the Consul API would otherwise find another region's `DB` under the name `db`.
  */
+import { APP_CHARS_MAX } from "@patina/base";
 
 /** The most patterns that a request may leave in a cluster's record. */
 export const LOCAL_PATTERNS_MAX = 256;
@@ -19,8 +20,6 @@ export const CALLER_UNKNOWN = {
 
 /** Trying a hundred wildcards would slow a lookup by a tenth, so the results for this many names are remembered. */
 const REMEMBERED_MAX = 20_000;
-/** A caller can ask about any text, and a longer one is no app's name. */
-const REMEMBERED_LENGTH_MAX = 255;
 
 export class LocalApps {
   /** In lower case, and sorted, so that two clusters' lists can be compared. */
@@ -43,7 +42,7 @@ export class LocalApps {
     const name = app.toLowerCase();
     const isLocal = this.#names.has(name) || this.#wildcards.some((texts) => matches(name, texts));
     if (this.#remembered.size >= REMEMBERED_MAX) this.#remembered.clear();
-    if (app.length <= REMEMBERED_LENGTH_MAX) this.#remembered.set(app, isLocal);
+    if (app.length <= APP_CHARS_MAX) this.#remembered.set(app, isLocal);
     return isLocal;
   }
 }

@@ -47,4 +47,4 @@ export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
 export { routerHostsAmong } from "./router-placement.js";
 export { trafficOfHost, type WorkerTraffic } from "./traffic.js";
-export { ago, backlogText, count, duration, number, abbreviatedList, whoText } from "./words.js";
+export { ago, backlogText, count, duration, number, abbreviatedList, shortList, whoText } from "./words.js";

@@ -8,7 +8,7 @@ import { type ClusterFacts, GLOBAL, type SomeNames } from "./facts.js";
 import { conjugateForCount, type Finding, findingOf, titleOf } from "./finding.js";
 import { kindOf } from "./kinds.js";
 import { FIRST_WITH_LOCAL_APPS, isAtLeast } from "./releases.js";
-import { abbreviatedList } from "./words.js";
+import { abbreviatedList, shortList } from "./words.js";
 
 const NAMED_MAX = 5;
 /** The most patterns in a suggested command. If more are missing, the finding names them after that command has run. */
@@ -82,8 +82,4 @@ export function localAppsCommand(verb: "add" | "remove", patterns: readonly stri
 
 function labelOf(cluster: string): string {
   return cluster === GLOBAL ? "the global tier" : cluster;
-}
-
-function shortList(names: readonly string[]): string {
-  return abbreviatedList(names.slice(0, NAMED_MAX), names.length);
 }

@@ -38,6 +38,13 @@ export function abbreviatedList(names: readonly string[], total: number): string
   return names.join(", ") + (total > names.length ? `, and ${number(total - names.length)} more` : "");
 }
 
+const NAMED_MAX = 5;
+
+/** Lists the first few names, and counts the rest. */
+export function shortList(names: readonly string[]): string {
+  return abbreviatedList(names.slice(0, NAMED_MAX), names.length);
+}
+
 /** Says how far a backup is behind, which is how much would be lost if the cluster lost its disks now. */
 export function backlogText(waitingMs: number): string {
   return waitingMs === 0 ? "up to date" : `${duration(Math.max(1000, waitingMs))} behind`;

@@ -6,7 +6,7 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { LOCAL_PATTERN, LocalApps } from "@patina/endpoints";
-import { abbreviatedList } from "@patina/health";
+import { shortList } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../../colours.js";
@@ -18,7 +18,6 @@ import { wellConnectedAgent } from "../../steps/draining.js";
 /** A cluster's patterns, or the reason why they are unknown or unchanged. */
 type Outcome = { readonly cluster: string } & ({ readonly patterns: readonly string[] } | { readonly error: string });
 
-const NAMED_MAX = 5;
 const PATTERNS_HELP = "app names, or patterns in quotes such as '*-db'";
 
 export function addLocal(apps: Command): void {
@@ -79,10 +78,6 @@ function noteMatches(patterns: readonly string[], appsByRegion: ReadonlyMap<stri
     const remark = lacking.length === 0 ? "" : `, but no app in ${shortList(lacking)}`;
     note(printable(`${pattern} matches ${apps.length === 0 ? "no app yet" : shortList(apps) + remark}`));
   }
-}
-
-function shortList(names: readonly string[]): string {
-  return abbreviatedList(names.slice(0, NAMED_MAX), names.length);
 }
 
 function warnOfNeedlessRemovals(removed: readonly string[], declared: ReadonlySet<string>, after: Outcome[]): void {

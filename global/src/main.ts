@@ -3,16 +3,19 @@
  * which provides the database and replication, with the schema of the global index. `GlobalTier` then adds everything
  * that is specific to a router.
  */
-import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
+import { checkedByFeatures, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { INDEX_TABLES } from "@patina/router";
 import { globalConfigSchema } from "./config.js";
+import * as features from "./features.js";
 import { GlobalTier } from "./global-tier.js";
 import { SCHEMA_FILES } from "./tier.js";
 
 await runProgram({
   argv: process.argv.slice(2),
   start: async (configPath, onFatal) => {
-    const loaded = loadConfig(configPath, process.env, globalConfigSchema);
+    const load = () => loadConfig(configPath, process.env, globalConfigSchema);
+    const loaded = load();
+    const reloadConfig = async () => checkedByFeatures(Object.values(features), load());
     // By default, the API trusts the CAs of all regions that may publish to the index (`borders.authorities`).
     const { authorities = loaded.borders.authorities } = loaded.api;
     const config = { ...loaded, api: { ...loaded.api, authorities } };
@@ -20,7 +23,7 @@ await runProgram({
     // `derivedTables` keeps clients from writing to the index with SQL.
     const tier = { role: "global", schemaSql, derivedTables: INDEX_TABLES } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
-    const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
+    const daemon = await Daemon.start({ config, reloadConfig, tier, version: releaseVersion(), onFatal, notifySocket });
     return GlobalTier.start(daemon, config);
   },
 });

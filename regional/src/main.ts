@@ -3,7 +3,7 @@
  * provides the database and replication, and adds the regional components. It then serves the API, and finally starts
  * publishing the region's apps to the routers.
  */
-import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
+import { checkedByFeatures, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
 import { everySeconds, type Stop } from "@patina/system";
 import { PeerFinder } from "./routers/region-finder.js";
@@ -38,11 +38,13 @@ interface Components {
 await runProgram({
   argv: process.argv.slice(2),
   start: async (configPath, onFatal) => {
-    const config = loadConfig(configPath, process.env, regionalConfigSchema);
+    const load = (): Config => loadConfig(configPath, process.env, regionalConfigSchema);
+    const config = load();
+    const reloadConfig = async () => checkedByFeatures(Object.values(features), load());
     const routers = new Routers(config.global.apis, config.global.standalone);
     const tier = tierOf(config, routers);
     const { NOTIFY_SOCKET: notifySocket } = process.env;
-    const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
+    const daemon = await Daemon.start({ config, reloadConfig, tier, version: releaseVersion(), onFatal, notifySocket });
     const components = createComponents(config, daemon, routers);
     const { peerFinder, publisher, workerTracking } = components;
     let stopTicking: Stop | undefined;

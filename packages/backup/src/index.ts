@@ -31,6 +31,7 @@ export { futureStampsFault } from "./future-stamps.js";
 export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.js";
 export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.js";
 export { GenerationWatch, type PendingSwitch } from "./restoring/generation-watch.js";
+export { markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.js";
 export { prepareDataDir } from "./restoring/prepare-data-dir.js";
 export { quarantineName, rebuildDataDir } from "./restoring/rebuild-data-dir.js";
 export {

@@ -13,6 +13,7 @@ import type { Logger } from "@patina/telemetry";
 import { ownershipEvidenceOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { RecoveryConfig } from "./config.js";
+import type { LoadNextConfig } from "./restoring/next-start.js";
 import type { StartOptions } from "./restoring/start-options.js";
 import type { Restored } from "./restoring/restore-event.js";
 import { prepareOrWait } from "./restoring/wait-for-restorable.js";
@@ -102,6 +103,7 @@ export function startCheckpoints(
     readonly location?: StoreLocation | undefined;
     /** Supplies the current certificates. It is undefined if the agent runs without TLS. */
     readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
+    readonly loadNextConfig: LoadNextConfig;
     readonly database: ReplicatedDatabase;
     readonly driver: RunningAgent;
     readonly dataDir: DataDir;

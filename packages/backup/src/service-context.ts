@@ -3,6 +3,7 @@ import { guardWrites } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { readNewestStored } from "./backlog.js";
+import { assertCouldStart } from "./restoring/next-start.js";
 import type { UpkeepOptions } from "./schedule/upkeep-options.js";
 import type { CheckpointServiceOptions } from "./service-options.js";
 import { CheckpointStatus } from "./status.js";
@@ -18,6 +19,8 @@ export interface BackupContext {
   readonly ownership: StoreOwnership;
   readonly clock: StoreClock;
   readonly status: CheckpointStatus;
+  /** Throws the cause if the agent's next start is certain to fail for a reason on this host. */
+  readonly assertCouldStart: () => Promise<void>;
   /** Logs a failure to read or write the store's records of the fleet's CAs and revoked hosts. */
   readonly onFleetRecordFailed: (err: unknown) => void;
 }
@@ -44,7 +47,15 @@ export function createContext(options: CheckpointServiceOptions, livePeers: () =
     readNewest: async (announced) => readNewestStored(objects, database.cluster, announced, clock.estimateMs()),
     onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
   });
-  return { options: { ...options, objects }, membership, ownership, clock, status, onFleetRecordFailed };
+  return {
+    options: { ...options, objects },
+    membership,
+    ownership,
+    clock,
+    status,
+    assertCouldStart: async () => assertCouldStart(options.loadNextConfig),
+    onFleetRecordFailed,
+  };
 }
 
 /** Records a failure of background work in the backup's status, and logs it. */

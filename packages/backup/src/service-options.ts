@@ -6,6 +6,7 @@ import type { AppError } from "@patina/base";
 import type { Claimant, ObjectStore, RetentionName } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
+import type { LoadNextConfig } from "./restoring/next-start.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { StoreLocation } from "./store/store-setting.js";
 
@@ -29,6 +30,7 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly retention: RetentionName | undefined;
   /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
   readonly schedule: string | undefined;
+  readonly loadNextConfig: LoadNextConfig;
   readonly database: ReplicatedDatabase;
   readonly driver: RunningAgent;
   readonly databasePath: string;

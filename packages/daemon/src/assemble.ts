@@ -18,6 +18,7 @@ import { createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";
 import { Access } from "./access/access.js";
 import type { AgentDriver } from "./agent-driver.js";
+import { loadNextConfig } from "./config/next-config.js";
 import { openData, prepareForWrites } from "./disk/open-data.js";
 import { BlackBox } from "./membership/black-box.js";
 import { Maintenance } from "./maintenance/maintenance.js";
@@ -58,7 +59,8 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const schemas = new SchemaWatch(database, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const backupParts = { ...restoreCheck, objects, location: agentStore?.location, watch: liveSecurity };
-  const backups = startCheckpoints({ ...options, ...backupParts, database, driver, dataDir, log });
+  const ownParts = { database, driver, dataDir, log, loadNextConfig: async () => loadNextConfig(options) };
+  const backups = startCheckpoints({ ...options, ...backupParts, ...ownParts });
   closing.add(() => backups?.close());
   driver.turns.start({ log, role: tier.role, security: liveSecurity, backups }, restoreCheck.restored);
   if (backups !== undefined) metrics.addCheckpointMetrics(() => backups.status.measure());

@@ -42,6 +42,8 @@ export interface DaemonOptions {
   /** The value of `NOTIFY_SOCKET`, which systemd sets if it waits for the agent to report that it has started. */
   readonly notifySocket?: string | undefined;
   readonly config: DaemonConfig;
+  /** Loads `config` from its files again, and checks the features' own files. Omit it if `config` has no file. */
+  readonly reloadConfig?: () => Promise<DaemonConfig>;
   readonly tier: Tier;
   readonly version: string;
   /** Is called when the process must exit, for example because its database is damaged. */

@@ -4,6 +4,7 @@
  * list. The tier's own code therefore does not depend on any feature.
  */
 import type { z } from "zod";
+import type { DaemonConfig } from "./config/config.js";
 
 /** `Context` is the set of services that the tier offers to its features. */
 export interface Feature<Context, Sections extends z.ZodRawShape = z.ZodRawShape> {
@@ -13,6 +14,17 @@ export interface Feature<Context, Sections extends z.ZodRawShape = z.ZodRawShape
    * Is called before the API opens, even if the feature is disabled. A disabled feature should load no further code.
    */
   start(context: Context, config: z.infer<z.ZodObject<Sections>>): Promise<void> | void;
+  /** Throws if `start` would fail on a file that the configuration names. It must change nothing. */
+  checkFiles?(config: DaemonConfig & z.infer<z.ZodObject<Sections>>): Promise<void>;
+}
+
+/** Returns `config` unless one of the features could not start with it. */
+export async function checkedByFeatures(
+  features: readonly Feature<never>[],
+  config: DaemonConfig,
+): Promise<DaemonConfig> {
+  for (const feature of features) await feature.checkFiles?.(config);
+  return config;
 }
 
 /**

@@ -17,7 +17,7 @@ export { Maintenance } from "./maintenance/maintenance.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
 export { enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.js";
 export { askForSigners, callSigner, type SignerCall } from "./security/signer-client.js";
-export { type Feature, sectionsOf } from "./feature.js";
+export { checkedByFeatures, type Feature, sectionsOf } from "./feature.js";
 export { anonymousRight, type ListenerAccess, type ListenerAuth } from "./listeners/listener-auth.js";
 export { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 export { revokedDigest } from "./access/revoked-hosts.js";

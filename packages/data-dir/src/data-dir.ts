@@ -149,6 +149,11 @@ export class DataDir {
     return readIdentity(join(path, IDENTITY_FILE))?.nodeId;
   }
 
+  /** Throws what the constructor would throw if the directory's identity is damaged, or is not the certificate's. */
+  static assertBelongsTo(path: string, certificateNodeId: NodeId | undefined): void {
+    nextIdentity(join(path, IDENTITY_FILE), 0, certificateNodeId);
+  }
+
   /** Releases the lock. */
   close(): void {
     this.#lock.close();

@@ -136,13 +136,8 @@ export class Access implements AccessPort {
   /** Throws `config-invalid` if access is enforced in a plaintext cluster, whose members could not authenticate. */
   static async open(parts: AccessParts): Promise<Access> {
     const { security, config, log } = parts;
-    const { api } = config;
-    if (security === undefined && api.access === "enforce") {
-      throw new AppError("config-invalid", "api.access: members without certificates cannot prove who they are", {
-        hint: "Set [gossip.tls] and gossip.keyring, or leave api.access out where something else protects the network.",
-      });
-    }
-    return new Access(parts, await AuthoritiesWatch.open(api.authorities, log));
+    assertAccessEnforceable(config, security !== undefined);
+    return new Access(parts, await AuthoritiesWatch.open(config.api.authorities, log));
   }
 
   /** The callers that were admitted under `api.access = "report"`, but that `enforce` would reject. */
@@ -289,4 +284,12 @@ export class Access implements AccessPort {
     if (this.#ownCaCache?.ca !== ca) this.#ownCaCache = { ca, certificates: authoritiesIn({ ca }) };
     return this.#ownCaCache.certificates;
   }
+}
+
+/** Throws `config-invalid` if the API is to reject unknown callers, although the members have no certificates. */
+export function assertAccessEnforceable({ api }: DaemonConfig, hasCertificates: boolean): void {
+  if (hasCertificates || api.access !== "enforce") return;
+  throw new AppError("config-invalid", "api.access: members without certificates cannot prove who they are", {
+    hint: "Set [gossip.tls] and gossip.keyring, or leave api.access out where something else protects the network.",
+  });
 }

@@ -46,4 +46,7 @@ export const enrolment: Feature<AgentContext, typeof sections> = {
     serve(routes, API.renew, async (c) => (await signer(c)).renew(c));
     if (config.renewal !== undefined) new (await import("./renewer.js")).Renewer(daemon, config.renewal.dir).start();
   },
+  async checkFiles(config) {
+    if (config.signer !== undefined) await (await import("./signer-files.js")).readSignerFiles(config, config.signer);
+  },
 };

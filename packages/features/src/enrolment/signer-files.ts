@@ -6,7 +6,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import type { Daemon, Issued } from "@patina/daemon";
+import type { DaemonConfig, Issued } from "@patina/daemon";
 import { type Authority, openAuthorityFile, readSecret } from "@patina/security";
 import { z } from "zod";
 
@@ -43,8 +43,7 @@ interface Files {
  * Reads the signer's files in the reverse of the order in which `patina join` writes them. During a rotation, a host
  * therefore never gets a new keyring together with old CAs.
  */
-export async function readSignerFiles(daemon: Daemon, paths: Paths): Promise<Files> {
-  const { gossip, api, cluster } = daemon.config;
+export async function readSignerFiles({ gossip, api, cluster }: DaemonConfig, paths: Paths): Promise<Files> {
   const hint = "Join this host with the join bundle from `patina fleet add --signer`.";
   if (gossip.tls === undefined || gossip.keyring === undefined || api.authorities === undefined)
     throw new AppError("config-invalid", "a signer needs gossip.tls, gossip.keyring and api.authorities", { hint });

@@ -58,7 +58,7 @@ export class Signer {
   static async open(daemon: Daemon, paths: Paths): Promise<Signer> {
     const signer = new Signer(daemon, paths);
     // Read the files once now, so that a wrong configuration is reported at startup.
-    await readSignerFiles(daemon, paths);
+    await readSignerFiles(daemon.config, paths);
     announceSigner(daemon);
     return signer;
   }
@@ -82,7 +82,7 @@ export class Signer {
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
     await this.#claims.checkNotClonedDisk(node, applicantIps);
     checkAddress(address, ips, from, token.networks);
-    const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
+    const { authority, fleet, keys } = await readSignerFiles(this.#daemon.config, this.#paths);
     this.#claims.reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
     this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
@@ -103,7 +103,7 @@ export class Signer {
     const node = enrolledNodeOf(leaf, trust);
     const { workers, orders } = this.#daemon.database;
     checkNotRemoved(node, workers.all().get(node), orders.all(), trust.region);
-    const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
+    const { authority, fleet, keys } = await readSignerFiles(this.#daemon.config, this.#paths);
     const hasExpired = trust.nowMs >= expiryOf(leaf);
     if (hasExpired) await this.#checkExpiredRenewal(node, leaf, callerAddressOf(c), fleet);
     const isFromCurrentCa = leaf.verify(new X509Certificate(authority.certificate).publicKey);

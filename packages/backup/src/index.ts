@@ -4,7 +4,7 @@
  * packages/restore.
  *
  *   service.ts     connects the parts for one agent
- *   turns.ts       decides when each running agent switches to restored data
+ *   turns/         decides when each running agent switches to restored data
  *   taking/        writes full checkpoints (bases) and incremental ones (deltas)
  *   schedule/      decides when checkpoints are taken, tested, replaced and pruned
  *   drill/         runs test restores
@@ -14,15 +14,7 @@
  *   rewrite/       applies the row changes that an operator's undo sends to this agent
  *   salvage/       lists the rows that this agent saved before a restore replaced them
  */
-export {
-  isInLine,
-  isOwnTurn,
-  type Outstanding,
-  type PeerProgress,
-  placeOf,
-  settlingStep,
-  TURN_LIMITS,
-} from "./turns.js";
+export * from "./turns/index.js";
 export { Checkpoints } from "./checkpoints.js";
 export { checkpointConfigSchema } from "./config.js";
 export { removeLeftovers } from "./drill/drill-runner.js";
@@ -30,7 +22,8 @@ export { restoreIfNecessary, startCheckpoints } from "./open.js";
 export { futureStampsFault } from "./future-stamps.js";
 export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.js";
 export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.js";
-export { GenerationWatch, type PendingSwitch } from "./restoring/generation-watch.js";
+export { GenerationWatch } from "./restoring/generation-watch.js";
+export type { PendingSwitch } from "./restoring/pending-switch.js";
 export { markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.js";
 export { prepareDataDir } from "./restoring/prepare-data-dir.js";
 export { quarantineName, rebuildDataDir } from "./restoring/rebuild-data-dir.js";

@@ -31,6 +31,8 @@ export interface ReplicaSignals {
   readonly hasLowestId: () => boolean;
   /** An operator has restored the cluster, and this agent serves the old data until its turn to restart. */
   readonly isAwaitingTurn: () => boolean;
+  /** It is awaiting its turn, but the restored cluster has gone on without it. It is stale meanwhile. */
+  readonly isLeftBehind: () => boolean;
   /** It has the restored data, but other agents or their registrars have yet to follow. It is stale meanwhile. */
   readonly isSettling: () => boolean;
   /** It is a settling worker, and other workers have yet to finish their turns. */
@@ -56,6 +58,7 @@ const CONDITIONS = {
   "late-members": (it) => it.hasLateMembers(),
   uneven: (it) => it.isUneven(),
   "awaiting-turn": (it) => it.isAwaitingTurn(),
+  "left-behind": (it) => it.isLeftBehind(),
   settling: (it) => it.isSettling(),
   "awaiting-peers": (it) => it.isAwaitingPeers(),
   unrepaired: (it) => it.isUnrepaired(),
@@ -65,7 +68,7 @@ type Condition = keyof typeof CONDITIONS;
 
 /** A lone survivor is `stale` and in a `minority`, so these two must forbid nothing that keeps a region in service. */
 export const FORBIDDEN_WHILE = {
-  "be-ready": ["behind", "joining", "disconnected"],
+  "be-ready": ["behind", "joining", "disconnected", "left-behind"],
   /** Serve queries, streams and links as an agent that has caught up. Known endpoints are served in every state. */
   serve: ["behind"],
   /** List all apps. If the replica cannot catch up, its old list is better than none. */
@@ -79,7 +82,7 @@ export const FORBIDDEN_WHILE = {
   /** Publish the region's apps, if only as a last resort. An agent without the region's data would withdraw them. */
   publish: ["behind", "settling"],
   /** Keep its place in the publishers' order. One that cannot receive or save changes would freeze the index. */
-  "stand-for-election": ["behind", "stuck", "unwritable", "settling"],
+  "stand-for-election": ["behind", "stuck", "unwritable", "settling", "left-behind"],
   /** As the publisher, overrule any index row that is newer than the replica. */
   "overrule-index": ["stale", "incomplete"],
   /** Do the work that a cluster needs only once, and speak for the whole region. */
@@ -160,7 +163,9 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
     readonly isAwaitingPeers: boolean;
     readonly isUnrepaired: boolean;
     readonly hasSwitched: boolean;
-    readonly settlingSinceMs: number | undefined;
+    readonly isLeftBehind: boolean;
+    readonly isSettling: boolean;
+    readonly staleSinceMs: number | undefined;
     /** Replaces the agent's own measurement, which takes the peers that have switched for lost. */
     readonly freshness: SignalSources["agent"]["freshness"];
   };
@@ -175,7 +180,7 @@ export function signalsOf(sources: SignalSources): ReplicaSignals {
     hasSynced: () => agent.hasSynced || hasRestoredData(),
     isJoining: () => agent.isJoining,
     isSuperseded: () => agent.supersededBy !== undefined,
-    staleSinceMs: () => turns?.settlingSinceMs ?? measured.freshness.staleSinceMs ?? unverifiedSinceMs?.(),
+    staleSinceMs: () => turns?.staleSinceMs ?? measured.freshness.staleSinceMs ?? unverifiedSinceMs?.(),
     isStuck: () => measured.freshness.isStuck,
     hasLateMembers: () => measured.freshness.late.size > 0,
     isUneven: () => measured.freshness.isUneven,
@@ -187,7 +192,8 @@ export function signalsOf(sources: SignalSources): ReplicaSignals {
     isAwaitingTurn: () => turns?.isAwaitingTurn === true,
     isAwaitingPeers: () => turns?.isAwaitingPeers === true,
     isUnrepaired: () => turns?.isUnrepaired === true,
-    isSettling: () => turns?.settlingSinceMs !== undefined,
+    isSettling: () => turns?.isSettling === true,
+    isLeftBehind: () => turns?.isLeftBehind === true,
   };
 }
 
@@ -206,6 +212,7 @@ export const CURRENT_REPLICA: ReplicaSignals = {
   hasStream: () => false,
   hasLowestId: () => true,
   isAwaitingTurn: () => false,
+  isLeftBehind: () => false,
   isSettling: () => false,
   isAwaitingPeers: () => false,
   isUnrepaired: () => false,

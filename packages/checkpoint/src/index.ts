@@ -79,7 +79,13 @@ export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
 export type { OnProgress, Progress } from "./progress.js";
 export { chainBytes, DATABASE_FILE, type FetchedDelta } from "./restoring/fetch-chain.js";
 export { assertDiskSpace, COMMAND_DIR_PREFIX } from "./restoring/disk-space.js";
-export { downloadAhead, finishInterruptedRestore, quarantineDataDir, restoreDataDir } from "./restoring/restore.js";
+export {
+  assertRoomToRestore,
+  downloadAhead,
+  finishInterruptedRestore,
+  quarantineDataDir,
+  restoreDataDir,
+} from "./restoring/restore.js";
 export { claimPeriod } from "./schedule/claim.js";
 export { DEFAULT_SCHEDULE, type Due, checkpointDueAt, type ScheduleConfig } from "./schedule/due.js";
 export { countMembersAhead } from "./schedule/turn.js";

@@ -150,7 +150,7 @@ export class AgentDriver {
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),
       // During a restore, the peers in the other generation only seem dead.
-      ...startSavingPeers(this.#agent, this.#dataDir, () => this.turns.stage !== undefined),
+      ...startSavingPeers(this.#agent, this.#dataDir, () => this.turns.isAwaitingTurn || this.turns.isSettling),
       startSweeping(sweep),
     );
   }

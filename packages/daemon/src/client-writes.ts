@@ -34,7 +34,7 @@ export function clientWrites(parts: DaemonParts, guards: WriteGuards): AgentPort
     // Derived tables are computed by Patina, so clients may not write them.
     assertNoDerivedTables(write, derivedTables);
     guards.assertMayWrite(write);
-    if (!driver.replica.may("accept-rows")) throw awaitingTurnError();
+    if (!driver.replica.may("accept-rows")) throw awaitingTurnError(driver.replica.is("left-behind"));
     const request = requests.get(client) ?? { audit: new WriteAudit(replica) };
     requests.set(client, request);
 

@@ -135,6 +135,11 @@ export class Daemon {
     return this.#replication.turns.members();
   }
 
+  /** After a restore, the workers whose leased rows the replica still lacks, although writes have resumed. */
+  get awaitedWorkers(): readonly string[] {
+    return this.#replication.turns.awaitedWorkers;
+  }
+
   /** Probes suspected or dead members again. Each one either comes alive, or is reported in a `silence` event. */
   recheckMembers(nodes: readonly string[]): void {
     this.#replication.recheckMembers(nodes);
@@ -292,7 +297,7 @@ export class Daemon {
     if (!this.replica.may("accept-writes")) {
       const isLease =
         write.kind === "rows" && write.rows.every(({ table }) => table === this.database.registrars.table);
-      if (!isLease) throw awaitingTurnError();
+      if (!isLease) throw awaitingTurnError(this.replica.is("left-behind"));
     }
     this.#assertTierAllows(write);
   }

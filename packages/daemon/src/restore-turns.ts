@@ -1,339 +1,262 @@
 /**
- * Takes a running agent through an operator's restore, by the rules in the backup package's `turns.ts`. Before its
- * restart, the agent awaits its turn. Afterwards, it settles until its peers and their writers have followed.
+ * Takes a running agent through an operator's restore, by the rules in the backup package's `turns/`. The stages are in
+ * this package's `turns/`: the agent is `Departing` before its restart, and `Arriving` after it. `HearsayWatch` covers
+ * an agent that learns of the restore only from its peers.
  *
  * Two generations cannot gossip, so each would take the other for dead. Meanwhile, this class therefore corrects the
- * members and the freshness that the rest of the agent sees, and polls a few peers on their gossip ports.
+ * members and the freshness that the rest of the agent sees.
  */
-import { existsSync, readFileSync } from "node:fs";
-import { resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import {
-  type CheckpointService,
-  isInLine,
-  isOwnTurn,
-  type Outstanding,
-  type PeerProgress,
-  type PendingSwitch,
-  placeOf,
-  type Restored,
-  settlingStep,
-  TURN_LIMITS,
-} from "@patina/backup";
-import { AppError, isUpFor } from "@patina/base";
-import type { DataDir } from "@patina/data-dir";
-import type { ReplicatedDatabase } from "@patina/database";
-import { NO_WORKER } from "@patina/endpoints";
+import { markLeftBehind, type PendingSwitch, type Restored, TURN_LIMITS, unmarkLeftBehind } from "@patina/backup";
+import { AppError, must } from "@patina/base";
 import type { Member } from "@patina/membership";
-import { type Agent, type AgentEvent, memberOf } from "@patina/replication";
-import type { Credentials } from "@patina/security";
-import { monotonicMs, removeDurably, systemNow, writeDurably } from "@patina/system";
-import type { Logger } from "@patina/telemetry";
-import { z } from "zod";
-import { askProgress } from "./io/generation-question.js";
-import { savePeers } from "./peer-saving.js";
+import { type AgentEvent, FRESH, type Freshness, memberOf } from "@patina/replication";
+import { monotonicMs, systemNow } from "@patina/system";
+import { Arriving } from "./turns/arriving.js";
+import { Departing } from "./turns/departing.js";
+import { HearsayWatch } from "./turns/hearsay-watch.js";
+import { readNote, removeNote, writeNote } from "./turns/switching-note.js";
+import type { Replication, Surroundings, TurnContext } from "./turns/turn-context.js";
 
-const POLL_MS = 400;
-/** Peers can make this agent query the store at most this often. */
-const PROMPT_EVERY_MS = 2000;
-/** The age that a settling replica reports at first. It is enough to make lookups and links prefer other sources. */
+const HEARSAY_EVERY_MS = 250;
+/** The age that a replica reports when it begins to settle or is left behind. Lookups then prefer other sources. */
 const INITIAL_AGE_MS = 10_000;
 /** An agent that returns later than this finds the restore finished. */
 const NOTE_VALID_MS = 2 * TURN_LIMITS.settleMs;
-
-/** What an agent leaves for its next start. The file lies beside the data directory, which that start replaces. */
-const noteSchema = z.object({
-  generation: z.number(),
-  atMs: z.number(),
-  inTurns: z.boolean(),
-  keepLeased: z.boolean(),
-  running: z.array(z.string()),
-  /** The live leases of the old database, as worker and name. The restored database may lack them. */
-  leases: z.array(z.tuple([z.string(), z.string()])),
-});
-type Note = z.infer<typeof noteSchema>;
-
-interface Replication {
-  readonly agent: Agent;
-  readonly database: ReplicatedDatabase;
-  readonly dataDir: DataDir;
-  readonly emit: (event: AgentEvent) => void;
-}
-
-interface Surroundings {
-  readonly log: Logger;
-  readonly role: "regional" | "global";
-  readonly security: { readonly credentials: Credentials } | undefined;
-  readonly backups: Pick<CheckpointService, "generations"> | undefined;
-}
 
 export class RestoreTurns {
   /** Set once the API is open, and the next agent may therefore stop. */
   isServing = false;
   /** Whether this process has started as part of the turns, and so need not catch up with a peer first. */
   hasSwitched = false;
-  isAwaitingPeers = false;
-  /** While the agent is settling, the monotonic time from which its replica counts as stale. */
-  settlingSinceMs: number | undefined;
-  readonly #parts: Replication;
-  readonly #notePath: string;
-  #surroundings: Surroundings | undefined;
-  /** Set from the news of a restore until the exit. `freshness` is the last measurement before that news. */
-  #turn: { pending: PendingSwitch; isDownloading: boolean; readonly freshness: Agent["freshness"] } | undefined;
-  /** The peers that count as alive, whatever gossip says. */
-  #expected = new Map<string, Member>();
-  /** When this settling agent stopped waiting for the turns of others. */
-  #resumedMs: number | undefined;
-  #promptedMs = -Infinity;
-  #isClosed = false;
+  /** The workers whose leased rows the replica lacks, although writes have resumed. The old lists have those rows. */
+  awaitedWorkers: readonly string[] = [];
+  readonly #parts: Replication & { readonly emit: (event: AgentEvent) => void };
+  #context: TurnContext | undefined;
+  #arriving: Arriving | undefined;
+  #departing: Departing | undefined;
+  #hearsay: HearsayWatch | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  /** The last measurement before the news of a restore. Undefined while the agent works as usual. */
+  #frozen: Freshness | undefined;
+  #leftBehindSinceMs: number | undefined;
+  #reportedStaleSinceMs: number | undefined;
+  /** The peers that count as alive whatever gossip says, or as dead until gossip knows of them. */
+  #presumed = new Map<string, Member>();
 
-  constructor(parts: Replication) {
+  constructor(parts: Replication & { readonly emit: (event: AgentEvent) => void }) {
     this.#parts = parts;
-    this.#notePath = `${resolve(parts.dataDir.path)}.switching.json`;
   }
 
   /** Begins to settle if this start is part of a restore. Call it before anything relies on the replica's state. */
   start(surroundings: Surroundings, restored: Restored | undefined): void {
-    this.#surroundings = surroundings;
+    const knownPeers = (): Map<string, Member> => {
+      const known = [...this.#parts.dataDir.rememberedPeers().map(memberOf), ...this.members()];
+      return new Map(known.map((it) => [it.nodeId, it]));
+    };
+    const context = { ...this.#parts, ...surroundings, knownPeers, onDecided: () => this.#apply() };
+    this.#context = context;
+    this.#hearsay = new HearsayWatch(context);
+    this.#timer = setInterval(() => this.#tick(), HEARSAY_EVERY_MS).unref();
+
     const { generation } = this.#parts.database.cluster;
     const { running = [], inTurns = false, keepLeased = false, atMs = 0 } = restored?.operatorRestore ?? {};
     const isRecent = (sinceMs: number): boolean => systemNow().wallMs - sinceMs < NOTE_VALID_MS;
-    let note = this.#readNote();
+    let note = readNote(context);
     if (note !== undefined && note.generation > generation) return; // It has started without the store.
     if (note?.generation !== generation || !isRecent(note.atMs)) {
       // An agent that was down at the commit has left no note, but may start while the others are taking turns.
-      if (running.length === 0 || !isRecent(atMs)) return this.#removeNote();
-      note = this.#writeNote({ generation, running, inTurns, keepLeased });
+      if (running.length === 0 || !isRecent(atMs)) return removeNote(context);
+      note = writeNote(context, { generation, running, inTurns, keepLeased });
     }
-    this.#expect(note.running);
-    this.hasSwitched = note.running.includes(this.#parts.dataDir.identity.nodeId);
-    this.isAwaitingPeers = this.hasSwitched && note.inTurns && surroundings.role === "regional";
-    this.settlingSinceMs = monotonicMs() - INITIAL_AGE_MS;
-    void this.#settle(note);
+    void this.#settle(context, new Arriving(context, note));
   }
 
   close(): void {
-    this.#isClosed = true;
+    clearInterval(this.#timer);
+    this.#arriving?.stop();
+    this.#departing?.stop();
+    this.#hearsay?.reset();
   }
 
   // What the rest of the agent sees.
 
   get isAwaitingTurn(): boolean {
-    return this.#turn !== undefined;
+    return this.#frozen !== undefined;
+  }
+
+  get isLeftBehind(): boolean {
+    return this.#leftBehindSinceMs !== undefined;
+  }
+
+  get isSettling(): boolean {
+    return this.#arriving !== undefined;
+  }
+
+  get isAwaitingPeers(): boolean {
+    return this.#arriving?.refusesWrites === true;
   }
 
   get isUnrepaired(): boolean {
-    if (this.settlingSinceMs === undefined) return false;
-    return this.#resumedMs === undefined || monotonicMs() - this.#resumedMs < TURN_LIMITS.hiddenWritesMs;
+    return this.#arriving?.isUnrepaired === true;
   }
 
+  /** While the agent is settling or left behind, the monotonic time from which its replica counts as stale. */
+  get staleSinceMs(): number | undefined {
+    return this.#leftBehindSinceMs ?? (this.#arriving && this.#arriving.startedMs - INITIAL_AGE_MS);
+  }
+
+  /** Undefined for an agent that has left the line, because nobody should wait for it. */
   get stage(): "downloading" | "waiting" | "settling" | undefined {
-    if (this.#turn !== undefined) return this.#turn.isDownloading ? "downloading" : "waiting";
-    return this.settlingSinceMs === undefined ? undefined : "settling";
+    const progress = this.#departing?.progress;
+    if (progress !== undefined) return progress === "blocked" ? undefined : progress;
+    return this.isSettling ? "settling" : undefined;
   }
 
   /** The old generation accepts no more rows, so a replica that was current stays current as its peers leave. */
-  get freshness(): Agent["freshness"] {
-    return this.#turn?.freshness ?? this.#parts.agent.freshness;
+  get freshness(): Freshness {
+    return this.#frozen ?? this.#parts.agent.freshness;
   }
 
   members(): readonly Member[] {
     const members = this.#parts.agent.members();
-    if (this.#expected.size === 0) return members;
-    const byNode = new Map([...this.#expected, ...members.map((it) => [it.nodeId, it] as const)]);
+    if (this.#presumed.size === 0) return members;
+    const byNode = new Map([...this.#presumed, ...members.map((it) => [it.nodeId, it] as const)]);
     return [...byNode.values()]
-      .map((it): Member => (this.#expected.has(it.nodeId) ? { ...it, state: "alive" } : it))
+      .map((it): Member => (this.#presumed.get(it.nodeId)?.state === "alive" ? { ...it, state: "alive" } : it))
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+  }
+
+  /** The text of the finding `blocked-restore`. */
+  get blockedFault(): string | undefined {
+    const error = this.#departing?.whyBlocked;
+    if (error === undefined) return undefined;
+    const meanwhile = this.isAwaitingTurn
+      ? "it keeps answering lookups, but refuses writes"
+      : "it serves the old data, and accepts writes that the restore will revert and save";
+    const cause = error.hint === undefined ? error.message : `${error.message}. ${error.hint.replace(/\.$/, "")}`;
+    return `this agent cannot restore generation ${this.#departing?.pending.generation}: ${cause}. Until a retry succeeds, ${meanwhile}`;
+  }
+
+  /** The text of the finding `left-behind`. */
+  get leftBehindFault(): string | undefined {
+    const cause = this.#hearsay?.whyLeftBehind;
+    if (cause === undefined) return undefined;
+    return `its peers have switched to restored data, but this agent cannot read that restore: ${cause}. Until it can, it keeps answering lookups, but refuses writes`;
   }
 
   /** Responds to a peer's poll. The peer's `generation` is only a reason to look, because the store alone decides. */
   answerPoll(generation: number): string {
-    const known = this.#turn?.pending.generation ?? this.#parts.database.cluster.generation;
-    if (generation > known && monotonicMs() - this.#promptedMs >= PROMPT_EVERY_MS) {
-      this.#promptedMs = monotonicMs();
-      this.#surroundings?.backups?.generations
-        .check()
-        .catch(this.#warning("cannot check the object store for a newer generation"));
-    }
-    return this.isServing ? (this.stage ?? "settled") : "starting";
+    const known = this.#departing?.pending.generation ?? this.#parts.database.cluster.generation;
+    if (generation > known) this.#hearsay?.hear(known);
+    if (!this.isServing) return "starting";
+    if (this.#departing !== undefined) return this.#departing.progress;
+    if (this.#hearsay?.isOutOfLine === true && generation > known) return "unconfirmed";
+    if (this.#arriving === undefined) return "settled";
+    return this.#arriving.isCombining ? "combining" : "settling";
   }
 
-  // Before the restart.
+  // The stages.
 
-  /** Resolves when the agent should exit. If a later restore replaces this one, either call may resolve first. */
-  async awaitTurn(pending: PendingSwitch): Promise<void> {
-    const { agent, dataDir } = this.#parts;
-    const { generation, running, inTurns } = pending;
-    const turn = { pending, isDownloading: inTurns, freshness: this.freshness };
-    this.#turn = turn;
-    this.#expect(running);
-    this.#writeNote(pending);
-    if (!inTurns) return;
-
-    const { ahead, polled } = placeOf(dataDir.identity.nodeId, running);
-    this.#surroundings?.log.warn(
-      { generation, ahead },
-      "the cluster was restored: this agent awaits its turn to restart",
-    );
-    void pending
-      .download()
-      .catch(this.#warning("cannot download the checkpoint in advance: the next start will fetch it"))
-      .finally(() => (turn.isDownloading = false));
-    const stopwatch = new Stopwatch();
-    await savePeers(agent, dataDir);
-    while (!this.#isClosed) {
-      const seen = await this.#poll(polled, generation);
-      const progress = ahead.map((node) => seen.get(node) ?? "absent");
-      if (isOwnTurn({ ahead: progress, isDownloading: turn.isDownloading, ...stopwatch.read(progress.join()) })) return;
-      await delay(POLL_MS);
-    }
+  /** Resolves to true when the agent should exit, and to false if a later restore has replaced this one. */
+  async awaitTurn(pending: PendingSwitch): Promise<boolean> {
+    const context = must(this.#context, "a started agent");
+    const wasOutOfLine = this.#departing?.state.wasOutOfLine === true || this.#hearsay?.wasOutOfLine === true;
+    const departing = new Departing(context, pending, { wasOutOfLine, isLeftBehind: this.isLeftBehind });
+    this.#departing?.stop();
+    this.#departing = departing;
+    this.#hearsay?.reset();
+    // An agent that has not settled stays that way, so that it does not pass its incomplete lists on.
+    this.#arriving?.stop();
+    this.#apply();
+    return departing.run();
   }
 
-  // After the restart.
-
-  async #settle(note: Note): Promise<void> {
-    const { polled } = placeOf(this.#parts.dataDir.identity.nodeId, note.running);
-    const stopwatch = new Stopwatch();
-    const joined = new Set<string>();
+  async #settle(context: TurnContext, arriving: Arriving): Promise<void> {
+    this.#arriving = arriving;
     try {
-      for (let round = 0; ; round++, await delay(POLL_MS)) {
-        const unjoined = polled.filter((node) => !joined.has(node));
-        const seen = await this.#poll(unjoined, note.generation);
-        if (this.#isClosed || this.isAwaitingTurn) return;
-        if (round === 0 && [...seen.values()].includes("settled")) {
-          // The others have finished without this agent, which therefore catches up as after any start.
-          this.hasSwitched = false;
-          for (const node of note.running) joined.add(node);
-        }
-        for (const node of this.#caughtUpPeers()) joined.add(node);
-        const outstanding = [...seen.values()].some(isInLine) ? "turns" : this.#outstanding(note, joined);
-        const { elapsedMs, unchangedMs } = stopwatch.read(`${outstanding} ${this.isServing}`);
-        if (outstanding !== "turns" && outstanding !== "agents") this.#resumeWrites();
-        const step = settlingStep(outstanding, elapsedMs, unchangedMs);
-        if (step === "skip-missing") for (const node of note.running) joined.add(node);
-        if (step !== "finish") continue;
-        this.#surroundings?.log.info({ lastAwaited: outstanding }, "the restored data has settled");
-        break;
-      }
-    } catch (thrown) {
-      this.#warning("cannot tell whether the restored data has settled")(thrown);
+      if (!(await arriving.run(() => this.isServing))) return;
+    } catch (err) {
+      context.log.warn({ err }, "cannot tell whether the restored data has settled");
     }
-    this.#finishSettling();
+    arriving.stop();
+    this.#arriving = undefined;
+    removeNote(context);
+    this.#apply();
   }
 
-  #resumeWrites(): void {
-    this.isAwaitingPeers = false;
-    if (this.isServing) this.#resumedMs ??= monotonicMs();
+  #tick(): void {
+    if (this.#departing !== undefined) return;
+    this.#hearsay?.tick(() => this.members());
+    const isUsual = this.#presumed.size === 0 && !this.isLeftBehind && this.#hearsay?.whyLeftBehind === undefined;
+    if (!isUsual) this.#apply();
   }
 
-  #caughtUpPeers(): string[] {
-    const { agent } = this.#parts;
-    const responding = agent.members().filter(({ state }) => isUpFor("work", state));
-    return responding.map(({ nodeId }) => nodeId).filter((node) => agent.hasCaughtUpWith(node));
-  }
-
-  #outstanding({ running, leases, keepLeased }: Note, joined: ReadonlySet<string>): Outstanding {
-    const { agent, database, dataDir } = this.#parts;
-    const peers = running.filter((node) => node !== dataDir.identity.nodeId);
-    if (peers.some((node) => !joined.has(node))) return "agents";
-    if (this.#surroundings?.role === "global") return "rows"; // The regions publish their apps again.
-    if (leases.length === 0) return "nothing";
-    // An agent's report of expiries is partial until each of its stored leases has been renewed or has expired.
-    const { lapses } = agent;
-    const isUnrenewed = (node: string): boolean => lapses.asked.has(node) && lapses.completeSinceMs(node) === undefined;
-    const isLive = ([worker, name]: Note["leases"][number]): boolean =>
-      database.registrars.of(worker).some(({ source, isLapsed }) => source === name && !isLapsed);
-    // Kept rows need no repair. Writes have resumed, and the old generation's lists would hide them.
-    if (keepLeased && leases.every(isLive)) return "nothing";
-    return lapses.own.isPartial || peers.some(isUnrenewed) || !leases.every(isLive) ? "leases" : "rows";
-  }
-
-  #finishSettling(): void {
+  /** Derives what the rest of the agent sees from the stages, and announces what has changed. */
+  #apply(): void {
     const { agent, emit } = this.#parts;
-    const before = { ...agent.freshness, staleSinceMs: this.settlingSinceMs };
-    const missing = this.#expected;
-    for (const node of this.#caughtUpPeers()) missing.delete(node);
-    this.settlingSinceMs = undefined;
-    this.isAwaitingPeers = false;
-    this.#expected = new Map();
-    this.#removeNote();
-    const known = new Map(agent.members().map((it) => [it.nodeId, it]));
-    for (const [node, member] of missing)
-      emit({ kind: "member", member: known.get(node) ?? { ...member, state: "dead" }, previous: "alive" });
-    emit({ kind: "freshness", freshness: agent.freshness, before });
+    const before = { ...this.freshness, staleSinceMs: this.#reportedStaleSinceMs ?? this.freshness.staleSinceMs };
+    const hasResumed = this.#departing?.hasResumed === true;
+    const isLeftBehind = this.#departing?.state.isLeftBehind ?? this.#hearsay?.whyLeftBehind !== undefined;
+    const isWaiting = isLeftBehind || (this.#departing !== undefined && !hasResumed);
+    if (hasResumed) this.#arriving = undefined;
+    if (isLeftBehind !== this.isLeftBehind || (hasResumed && this.isAwaitingTurn))
+      this.#mark(isLeftBehind || hasResumed);
+    if (!isLeftBehind) this.#leftBehindSinceMs = undefined;
+    else this.#leftBehindSinceMs ??= Math.min(monotonicMs() - INITIAL_AGE_MS, before.staleSinceMs ?? Infinity);
+
+    // A left-behind agent's peers only seem late, and its findings must not blame the network for that.
+    const wasWaiting = this.isAwaitingTurn;
+    if (isLeftBehind) this.#frozen = FRESH;
+    else this.#frozen = isWaiting ? (this.#frozen ?? agent.freshness) : undefined;
+    if (this.#arriving !== undefined) this.hasSwitched = this.#arriving.hasSwitched;
+    this.awaitedWorkers = this.#arriving?.awaitedWorkers ?? [];
+    this.#updatePresumed();
+
+    if (this.staleSinceMs === this.#reportedStaleSinceMs && (isWaiting || !wasWaiting)) return;
+    this.#reportedStaleSinceMs = this.staleSinceMs;
+    const freshness = { ...this.freshness, staleSinceMs: this.staleSinceMs ?? this.freshness.staleSinceMs };
+    emit({ kind: "freshness", freshness, before });
   }
 
-  // Both sides.
+  #updatePresumed(): void {
+    const { agent, emit } = this.#parts;
+    const gossip = new Map(agent.members().map((it) => [it.nodeId, it]));
+    const stage = this.#departing ?? this.#arriving ?? this.#hearsay;
+    const { alive = [], dead = [] } = stage?.presumed ?? {};
+    const before = this.#presumed;
+    // A lost peer stays dead after the settling. Otherwise it would count as unheard, and get its traffic back.
+    const lost = [...dead, ...[...before.values()].filter(({ state }) => state === "dead")];
+    this.#presumed = new Map();
+    for (const it of lost) if (!gossip.has(it.nodeId)) this.#presumed.set(it.nodeId, { ...it, state: "dead" });
+    for (const it of alive) this.#presumed.set(it.nodeId, { ...it, state: "alive" });
 
-  #expect(running: readonly string[]): void {
-    const nodes = new Set(running);
-    const known = [...this.#parts.dataDir.rememberedPeers().map(memberOf), ...this.members()];
-    this.#expected = new Map(known.filter(({ nodeId }) => nodes.has(nodeId)).map((it) => [it.nodeId, it]));
-  }
-
-  async #poll(nodes: readonly string[], generation: number): Promise<Map<string, PeerProgress>> {
-    const cluster = { name: this.#parts.database.cluster.name, generation };
-    const polls = nodes.map(async (node): Promise<[string, PeerProgress]> => {
-      const address = this.#expected.get(node)?.address;
-      if (address === undefined) return [node, "absent"];
-      return [node, await askProgress(address, cluster, this.#surroundings?.security?.credentials)];
-    });
-    return new Map(await Promise.all(polls));
-  }
-
-  /** A failure must not keep the agent in a generation that has ended, so it is only logged. */
-  #writeNote({ generation, running, inTurns, keepLeased }: Omit<PendingSwitch, "download">): Note {
-    const { workers, registrars } = this.#parts.database;
-    const note: Note = { generation, inTurns, keepLeased, atMs: systemNow().wallMs, running: [...running], leases: [] };
-    try {
-      const names = workers.all();
-      for (const worker of [NO_WORKER, ...running.flatMap((node) => names.get(node) ?? [])])
-        for (const { source, isLapsed } of registrars.of(worker)) if (!isLapsed) note.leases.push([worker, source]);
-      writeDurably(this.#notePath, JSON.stringify(note));
-    } catch (thrown) {
-      this.#warning("cannot save the progress of the restore")(thrown);
-    }
-    return note;
-  }
-
-  #readNote(): Note | undefined {
-    try {
-      if (existsSync(this.#notePath)) return noteSchema.parse(JSON.parse(readFileSync(this.#notePath, "utf8")));
-    } catch (thrown) {
-      this.#warning("cannot read the progress of the restore")(thrown);
-    }
-    return undefined;
-  }
-
-  #removeNote(): void {
-    try {
-      removeDurably(this.#notePath);
-    } catch (thrown) {
-      this.#warning("cannot delete the progress of the restore")(thrown);
+    for (const [node, presumed] of new Map([...before, ...this.#presumed])) {
+      const stateBy = (it: ReadonlyMap<string, Member>): Member["state"] | undefined =>
+        it.get(node)?.state === "alive" ? "alive" : (gossip.get(node) ?? it.get(node))?.state;
+      const [previous, state] = [stateBy(before), stateBy(this.#presumed)];
+      if (state === previous || previous === undefined) continue;
+      emit({ kind: "member", member: { ...(gossip.get(node) ?? presumed), state: state ?? "dead" }, previous });
     }
   }
 
-  #warning(message: string): (err: unknown) => void {
-    return (err) => this.#surroundings?.log.warn({ err }, message);
+  /** Tells the start that replaces the data whether this agent has acknowledged writes that nobody meant to revert. */
+  #mark(isBehind: boolean): void {
+    try {
+      (isBehind ? markLeftBehind : unmarkLeftBehind)(this.#parts.dataDir.path);
+    } catch (err) {
+      this.#context?.log.warn({ err }, "cannot note whether this agent has missed a restore");
+    }
   }
 }
 
-export function awaitingTurnError(): AppError {
+/** The error for a write that a restore forbids. */
+export function awaitingTurnError(isLeftBehind: boolean): AppError {
+  if (isLeftBehind) {
+    return new AppError("not-ready", "the cluster was restored, but this agent has not switched to the restored data", {
+      hint: "Write at another agent. `patina status` shows why this one has not switched.",
+    });
+  }
   return new AppError("not-ready", "the cluster is being restored, and its agents are restarting in turns", {
     hint: "Try again in a few seconds. Writes normally resume within three minutes.",
   });
-}
-
-/** Measures the time since its creation, and since an observation last changed. */
-class Stopwatch {
-  readonly #startMs = monotonicMs();
-  #changedMs = this.#startMs;
-  #observation: string | undefined;
-
-  read(observation: string): { elapsedMs: number; unchangedMs: number } {
-    const nowMs = monotonicMs();
-    if (observation !== this.#observation) this.#changedMs = nowMs;
-    this.#observation = observation;
-    return { elapsedMs: nowMs - this.#startMs, unchangedMs: nowMs - this.#changedMs };
-  }
 }

@@ -11,13 +11,16 @@ import type { ClusterFacts, Restore } from "./facts.js";
 import { type Finding, findingOf } from "./finding.js";
 import type { FindingName } from "./kinds.js";
 import { hostImpact } from "./traffic.js";
-import { count, duration } from "./words.js";
+import { count, duration, shortList } from "./words.js";
 
 /** How long changes may wait for a backup. This matches the alert PatinaCheckpointBehind. */
 const WAITING_MS_MAX = 60_000;
 /** How old the newest checkpoint may be. This matches the alert PatinaCheckpointOld. */
 const CHECKPOINT_OLD_MS = 600_000;
-const EXPECTED_DURING_TURNS: readonly string[] = ["silent-agent", "unheard-member", "divided-cluster"];
+const ABSENT: readonly string[] = ["silent-agent", "unheard-member"] satisfies FindingName[];
+const EXPECTED_DURING_TURNS: readonly string[] = [...ABSENT, "divided-cluster"];
+const MISSED_RESTORE: readonly string[] = ["blocked-restore", "left-behind"] satisfies FindingName[];
+const EXPECTED_WHILE_BEHIND: readonly string[] = ["unheard-member", "unready-agent"] satisfies FindingName[];
 
 /** The text of each finding that applies. A finding whose fact is absent has no text, and is not reported. */
 type TextsByFinding = Partial<Record<FindingName, string | undefined>>;
@@ -32,14 +35,33 @@ export function findingsOfCluster(facts: ClusterFacts): Finding[] {
     ...observerFindings(facts),
     ...agents.flatMap((agent) => selfReportedFindings(cluster, agent)),
   ];
-  return facts.isSwitching === true ? explainedByTurns(cluster, findings) : findings;
+  const explained = explainedByMissedRestore(facts, findings);
+  return facts.isSwitching === true ? explainedByTurns(cluster, explained) : explained;
+}
+
+/**
+ * An agent that has missed a restore cannot gossip with its peers, and is not ready. Its own finding has the cause, and
+ * the others would blame the network, or promise that it restarts soon.
+ */
+function explainedByMissedRestore({ agents, isSwitching }: ClusterFacts, findings: Finding[]): Finding[] {
+  const behind = findings.filter(({ name }) => MISSED_RESTORE.includes(name)).map(({ subject }) => subject);
+  if (behind.length === 0) return findings;
+  // While every agent is blocked, all stay ready and keep gossiping, so a partition is a real one.
+  const hasTwoGenerations = agents.some(({ name, state }) => state === "unready" && behind.includes(name));
+  return findings.filter(({ name, subject }) => {
+    if (name === "pending-restore") return isSwitching === true;
+    if (name === "divided-cluster") return !hasTwoGenerations;
+    return !(behind.includes(subject) && EXPECTED_WHILE_BEHIND.includes(name));
+  });
 }
 
 /** During a restore's turns, agents restart and the generations cannot gossip. That is no reason to remove a host. */
 function explainedByTurns(cluster: string, findings: Finding[]): Finding[] {
   const rest = findings.filter(({ name }) => !EXPECTED_DURING_TURNS.includes(name));
   if (rest.length === findings.length || rest.some(({ name }) => name === "pending-restore")) return rest;
-  const text = `${cluster} is being restored, and some of its agents are not back yet. Writes may be refused until they are`;
+  const absent = findings.flatMap(({ name, subject }) => (ABSENT.includes(name) ? subject : []));
+  const names = absent.length === 0 ? "" : ` (${shortList([...new Set(absent)])})`;
+  const text = `${cluster} is being restored, and some of its agents are not back yet${names}. Writes may be refused until they are`;
   return [...findingsFromTexts(cluster, { "pending-restore": text }), ...rest];
 }
 

@@ -54,7 +54,16 @@ test("during a restore's turns, the restore is reported, and no removal is sugge
   const unheard = [{ name: "waiting", removal: "patina workers remove waiting" }];
   const findings = judgeFleet({ clusters: [asked("iad", [WELL, silent("a")], { isSwitching: true, unheard })] });
   expect(flattenFindings(findings)).toMatchObject([{ name: "pending-restore", severity: "problem" }]);
+  expect(findings[0]?.text).toContain("not back yet (a, waiting)");
   expect(textsOf(asked("iad", [WELL], { isSwitching: true }))).toEqual([]);
+});
+
+test.each(["blocked-restore", "left-behind"])("%s explains why an agent is unready and out of reach", (name) => {
+  const behind = { ...saying("b", name, "the true cause"), state: "unready" } as const;
+  const pendingRestore = { generation: 2, by: "an operator", reason: "bad data", at: null };
+  const unheard = [{ name: "b", removal: "patina workers remove b" }];
+  const facts = { pendingRestore, unheard, cut: { by: "a", names: ["b"] } };
+  expect(textsOf(asked("iad", [WELL, behind], facts))).toEqual(["iad b: the true cause"]);
 });
 
 test("the hurt apps come first, and say `at least` while a region is uncounted", () => {

@@ -47,6 +47,8 @@ const CLIENTS = "Clients are rejected once their credential has expired";
 const REGIONAL = "This region has no healthy endpoints for these apps";
 const WORKER = "This worker's machines receive no traffic";
 const MACHINES = "Those machines receive no traffic";
+const MISSED_RESTORE =
+  "Lookups at this agent may return the data from before the restore, and its machines may receive no traffic";
 const NO_ROUTERS =
   "Workers keep resolving their own region's apps and the apps that they have cached, but see no changes from other regions";
 
@@ -165,6 +167,8 @@ const OTHERS = {
   "lost-routers":        ["problem", "does not answer", "Start the routers, or check the network path to them", "runbooks/lost-global-tier.md", NO_ROUTERS],
   "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/troubleshooting.md#destructive-commands",
                           "The agents will restart, and endpoint lists will revert to the checkpoint"],
+  "blocked-restore":     ["problem", "cannot carry out a restore", "Fix the reported error. The agent retries by itself", "guide/operate/backups.md#if-an-agent-cannot-switch", MISSED_RESTORE],
+  "left-behind":         ["problem", "has missed a restore", "Give the host access to the cluster's checkpoint store", "guide/operate/backups.md#if-an-agent-cannot-switch", MISSED_RESTORE],
   "unstarted-restore":   ["warning", "has a restore that no agent has started", "Start its agents", "runbooks/lost-region.md",
                           "The cluster answers no lookups until its agents start"],
   "silent-agent":        ["problem", "does not answer", `${IF_GONE} \`patina workers remove NAME CLUSTER --dry-run\``, "runbooks/lost-node.md",

@@ -161,6 +161,7 @@ function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, 
     isFrozen: () => daemon.replica.is("unwritable"),
     isSettling: () => daemon.replica.is("settling"),
     prefersOldLists: () => !daemon.replica.may("replace-old-lists"),
+    awaitedWorkers: () => daemon.awaitedWorkers,
     hasRollCall: () => liveness.hasRollCall,
     reachesNoPeer: () => liveness.reachesNoPeer,
     cutOffSinceMs: () => liveness.cutOffSinceMs,
@@ -220,5 +221,6 @@ function regionPeers(daemon: Daemon): RegionPeers {
     return lastKnown;
   };
   const isSettling = (): boolean => daemon.replica.is("settling");
-  return { apis, generation, isSettling, connect: (api, events) => connectToRegions(api, events, name) };
+  const isLeftBehind = (): boolean => daemon.replica.is("left-behind");
+  return { apis, generation, isSettling, isLeftBehind, connect: (api, events) => connectToRegions(api, events, name) };
 }

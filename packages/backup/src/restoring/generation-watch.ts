@@ -6,40 +6,20 @@
  * The watch polls periodically. A cheap poll just requests the next generation's record. A full check (`check`) lists
  * the store, and can also be run on request.
  */
-import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import {
   foreignStoreError,
   currentGenerationIfNewer,
   type CurrentGeneration,
-  downloadAhead,
   generationKey,
-  readChain,
-  type ObjectStore,
   type OwnershipVerdict,
 } from "@patina/checkpoint";
 import type { Answer, Api } from "@patina/contract";
-import { monotonicMs } from "@patina/system";
-import { TURN_LIMITS } from "../turns.js";
 import { FirstStoreRead } from "./first-store-read.js";
-import { takeGenerationOverMarker, writeGenerationOverMarker } from "./generation-over-marker.js";
-import { withStoreTimeout } from "./prepare-data-dir.js";
+import { writeGenerationOverMarker } from "./generation-over-marker.js";
+import { type PendingSwitch, pendingSwitchTo, type SwitchingAgent } from "./pending-switch.js";
 
-/** A restore that this agent has yet to apply. */
-export interface PendingSwitch {
-  readonly generation: number;
-  /** The node ids of the agents that were running at the commit. */
-  readonly running: readonly string[];
-  readonly inTurns: boolean;
-  readonly keepLeased: boolean;
-  /** Fetches the generation's initial checkpoint for the next start. */
-  readonly download: () => Promise<void>;
-}
-
-export interface GenerationWatchOptions {
-  readonly objects: ObjectStore;
-  readonly cluster: { readonly name: string; readonly generation: number };
-  readonly nodeDir: string;
+export interface GenerationWatchOptions extends SwitchingAgent {
   /** Why the agent could not read the store at startup, or undefined if it could. */
   readonly whyUnread: string | undefined;
   /** The number of other members that answer. */
@@ -50,8 +30,8 @@ export interface GenerationWatchOptions {
    * Called when there is a newer generation. The process must exit, so that its next start restores that generation.
    */
   readonly onSuperseded: (error: AppError) => void;
-  /** Delays `onSuperseded` until this agent may stop serving. */
-  readonly awaitTurn?: (pending: PendingSwitch) => Promise<void>;
+  /** Delays `onSuperseded` until this agent may stop serving. False means that a later restore has taken over. */
+  readonly awaitTurn: (pending: PendingSwitch) => Promise<boolean>;
   /** Called when a background check fails. */
   readonly onFailed: (error: unknown) => void;
 }
@@ -64,8 +44,6 @@ const TICK_MS = 30_000;
 const LISTING_EVERY = 40;
 /** The most polls per tick in the whole cluster, which is about one a second. In larger clusters, agents skip ticks. */
 const CHECKS_PER_TICK_MAX = 30;
-const PROBE_TIMEOUT_MS = 10_000;
-const PROBE_PAUSE_MS = 1000;
 
 /** Stands in for a generation's record (`operatorRestore`) that is missing or damaged. */
 const MISSING_RECORD = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
@@ -108,23 +86,18 @@ export class GenerationWatch {
     return newerGeneration.generation;
   }
 
-  async #switchTo({ generation, operatorRestore }: CurrentGeneration): Promise<void> {
-    const { objects, cluster, nodeDir, onSuperseded, onFailed } = this.#options;
+  async #switchTo(current: CurrentGeneration): Promise<void> {
+    const { cluster, nodeDir, awaitTurn, onSuperseded, onFailed } = this.#options;
+    const { generation, operatorRestore } = current;
     this.#switchingTo = generation;
     const { by, reason } = operatorRestore ?? MISSING_RECORD;
-    // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
     try {
+      if (!(await awaitTurn(pendingSwitchTo(current, this.#options))) || this.#isClosed) return;
+      // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
       writeGenerationOverMarker(nodeDir);
     } catch (thrown) {
-      onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
+      onFailed(thrown); // This must not keep the agent in a generation that has ended.
     }
-    const { running = [], inTurns = false, keepLeased = false, manifestId = null } = operatorRestore ?? {};
-    const download = async (): Promise<void> => {
-      if (manifestId === null) return;
-      await downloadAhead({ objects, chain: await readChain(objects, cluster.name, manifestId), dataDir: nodeDir });
-    };
-    await this.#awaitTurnAndStore({ generation, running, inTurns, keepLeased, download }).catch(onFailed);
-    if (this.#isClosed) return;
     onSuperseded(
       new AppError(
         "generation-over",
@@ -134,35 +107,6 @@ export class GenerationWatch {
         },
       ),
     );
-  }
-
-  /** The next start needs the store. If agents exited during its outage, one after another would stay down. */
-  async #awaitTurnAndStore(pending: PendingSwitch): Promise<void> {
-    const { awaitTurn, nodeDir } = this.#options;
-    await awaitTurn?.(pending);
-    if (!pending.inTurns || (await this.#isStoreUp(pending))) return;
-    const deadlineMs = monotonicMs() + TURN_LIMITS.storeMs;
-    while (!this.#isClosed && monotonicMs() < deadlineMs) {
-      await delay(PROBE_PAUSE_MS);
-      if (!(await this.#isStoreUp(pending))) continue;
-      // The waits of several agents may have run out meanwhile, so they line up again.
-      const isLatest = pending.generation === this.#switchingTo;
-      return isLatest ? awaitTurn?.({ ...pending, download: async () => undefined }) : undefined;
-    }
-    // Without the marker, the next start soon serves the old data and accepts writes, until the store is back.
-    if (!this.#isClosed) takeGenerationOverMarker(nodeDir);
-  }
-
-  async #isStoreUp({ generation }: PendingSwitch): Promise<boolean> {
-    const { objects, cluster, onFailed } = this.#options;
-    if (this.#isClosed) return false;
-    try {
-      await withStoreTimeout(objects.get(generationKey(cluster.name, generation)), PROBE_TIMEOUT_MS, objects);
-      return true;
-    } catch (thrown) {
-      onFailed(thrown);
-      return false;
-    }
   }
 
   /**

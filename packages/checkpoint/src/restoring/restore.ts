@@ -87,10 +87,19 @@ export async function restoreDataDir(restore: RestoreDataDir): Promise<Restored>
  */
 export async function downloadAhead(restore: Pick<RestoreDataDir, "objects" | "chain" | "dataDir">): Promise<void> {
   const { id, cluster } = must(restore.chain.at(-1), "a checkpoint to restore");
-  const building = `${resolve(restore.dataDir)}${BUILDING}${id}`;
-  await assertDiskSpace(building, chainBytes(restore.chain) - (await bytesIn(building)));
+  const building = await assertRoomToRestore(restore);
   await makeDirectory(building);
   await whilePinned(restore.objects, cluster, id, () => fetchChain(restore, building));
+}
+
+/** Throws `disk-full` if a restore would. Returns the directory that the restore downloads into. */
+export async function assertRoomToRestore({
+  chain,
+  dataDir,
+}: Pick<RestoreDataDir, "chain" | "dataDir">): Promise<string> {
+  const building = `${resolve(dataDir)}${BUILDING}${must(chain.at(-1), "a checkpoint to restore").id}`;
+  await assertDiskSpace(building, chainBytes(chain) - (await bytesIn(building)));
+  return building;
 }
 
 async function buildAndSwap(restore: RestoreDataDir): Promise<Restored> {

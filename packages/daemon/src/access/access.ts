@@ -104,7 +104,7 @@ export class Access implements AccessPort {
     };
 
     const commit = async (rows: readonly RowWrite[]): Promise<void> => {
-      if (!driver.replica.may("accept-writes")) throw awaitingTurnError();
+      if (!driver.replica.may("accept-writes")) throw awaitingTurnError(driver.replica.is("left-behind"));
       return this.#commit(rows);
     };
     const tokenTable = { database: driver.database, rules, commit };

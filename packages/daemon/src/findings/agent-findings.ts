@@ -56,6 +56,8 @@ export function watchFindings(
       "future-stamps": () =>
         futureStampsFault(driver.database, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
+      "blocked-restore": () => driver.turns.blockedFault,
+      "left-behind": () => driver.turns.leftBehindFault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "refused-checkpoint": () => checkpoints?.status.failedAttemptWarning,
       "overwriting-store": () => agentStore?.createOnly.fault, // The store ignores conditional writes.

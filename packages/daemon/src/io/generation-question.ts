@@ -6,7 +6,7 @@
  */
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect } from "node:net";
-import type { PeerProgress } from "@patina/backup";
+import { type PeerProgress, TURN_LIMITS } from "@patina/backup";
 import type { ClusterId } from "@patina/base";
 import { type Credentials, MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
@@ -18,7 +18,6 @@ export const GENERATION_HEADER = "patina-generation";
 export const RESTORE_HEADER = "patina-restore";
 
 const ANSWER_WITHIN_MS = 5000;
-const PROGRESS_WITHIN_MS = 2000;
 /** The most seeds that are asked. */
 const ASKED_MAX = 16;
 
@@ -45,29 +44,56 @@ export async function askGeneration(
 ): Promise<number | undefined> {
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
   const tls = credentials && new MemberTls(credentials);
-  const responses = addresses.slice(0, ASKED_MAX).map(async (address) => ask({ address, cluster, tls, signal }));
+  // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
+  const responses = addresses
+    .slice(0, ASKED_MAX)
+    .map(async (address) => ask({ address, cluster, tls, signal }).catch(() => undefined));
   const generations = (await Promise.all(responses)).flatMap((response) => response?.generation ?? []);
   return generations.length === 0 ? undefined : Math.max(...generations);
 }
 
-/** Asks a member how far it has got in switching to `restored`. This also makes an unaware member check its store. */
-export async function askProgress(
-  address: string,
-  restored: ClusterId,
-  credentials: Credentials | undefined,
-): Promise<PeerProgress> {
-  const tls = credentials && new MemberTls(credentials);
-  const headers = { [RESTORE_HEADER]: String(restored.generation) };
-  const signal = AbortSignal.timeout(PROGRESS_WITHIN_MS);
-  const response = await ask({ address, cluster: restored.name, tls, signal, headers });
-  if (response === undefined || response.stage === "starting") return "absent";
-  if (response.generation >= restored.generation) return response.stage === "settled" ? "settled" : "switched";
-  return response.stage === "downloading" || response.stage === "waiting" ? response.stage : "unaware";
+export interface ProgressQuestion {
+  readonly restored: ClusterId;
+  /**
+   * Set if the asking agent has not read `restored` in the store, and only suspects that a generation has followed its
+   * own. It then does not pass the suspicion on.
+   */
+  readonly isSuspicion?: boolean;
+  readonly credentials: Credentials | undefined;
 }
 
-async function ask(question: Question): Promise<{ generation: number; stage: string | undefined } | undefined> {
-  // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
-  const headers = await fetchHeaders(question).catch((): IncomingHttpHeaders => ({}));
+/** The stages that a member of an earlier generation can report. */
+const OLD_STAGES = ["downloading", "waiting", "blocked", "unconfirmed"] as const;
+
+/** Asks a member how far it has got in switching to `restored`. This also makes an unaware member check its store. */
+export async function askProgress(address: string, question: ProgressQuestion): Promise<PeerProgress> {
+  const { restored, isSuspicion = false, credentials } = question;
+  const tls = credentials && new MemberTls(credentials);
+  const headers = isSuspicion ? {} : { [RESTORE_HEADER]: String(restored.generation) };
+  const signal = AbortSignal.timeout(TURN_LIMITS.pollMs);
+  let response: MemberResponse | undefined;
+  try {
+    response = await ask({ address, cluster: restored.name, tls, signal, headers });
+  } catch (thrown) {
+    return (thrown as NodeJS.ErrnoException).code === "ECONNREFUSED" ? "exited" : "silent";
+  }
+  if (response === undefined) return "silent";
+  const { generation, stage } = response;
+  if (stage === "starting") return "exited";
+  if (generation >= restored.generation) return stage === "settled" || stage === "combining" ? stage : "switched";
+  // Such a member may be waiting to join the asking agent's own generation.
+  if (isSuspicion && generation < restored.generation - 1) return "unaware";
+  return OLD_STAGES.find((it) => it === stage) ?? "unaware";
+}
+
+interface MemberResponse {
+  readonly generation: number;
+  readonly stage: string | undefined;
+}
+
+/** Returns undefined if the response is not from a member of the cluster, and throws if there is none. */
+async function ask(question: Question): Promise<MemberResponse | undefined> {
+  const headers = await fetchHeaders(question);
   // For example `iad 3`.
   const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec(headers[GENERATION_HEADER]?.toString() ?? "") ?? [];
   if (name !== question.cluster) return undefined;

@@ -19,6 +19,7 @@ const REPLICA_REASONS: Record<ObstacleTo<"be-ready">, (driver: Driver) => string
   behind: () => "not caught up with any peer since the start",
   joining: () =>
     "this agent is new, and is waiting for a member of its cluster. If this continues, check gossip.seeds and their port. To create a new cluster, start another of its seeds, or make this agent its only seed",
+  "left-behind": () => "the cluster was restored, but this agent still has the old data",
   disconnected: ({ replica, agent }) => {
     const nowMs = monotonicMs();
     const seconds = Math.round((nowMs - (replica.staleSinceMs ?? nowMs)) / 1000);

@@ -12,6 +12,7 @@ import {
   withEndpoints,
 } from "@patina/placement";
 import {
+  type AgentStatus,
   type AppReply,
   type AppSnapshot,
   type Connect,
@@ -52,6 +53,7 @@ export interface RegionAgent extends Served {
   isWholeFleet?: boolean;
   isUnwritable?: boolean;
   excluded?: readonly string[];
+  restore?: Pick<AgentStatus, "settling" | "awaited">;
 }
 
 const ONE_WAY_MS = 5;
@@ -94,6 +96,7 @@ export class SmallFleet {
           generation: agent.generation,
           lag_ms: 0,
           excluded: agent.excluded,
+          ...agent.restore,
           ...(agent.isBehind ? { behind: true as const } : {}),
           ...(agent.isCutOff === true ? { unreached: 1 } : {}),
           ...(agent.isWitnessed === true ? { witnessed: true as const } : {}),

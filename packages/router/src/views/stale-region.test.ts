@@ -152,3 +152,30 @@ describe.each(["down", "frozen"] as const)("when the agent that a router reads f
     },
   );
 });
+
+test("while the last worker restarts for a restore, its leased rows stay, and the others' writes appear", async () => {
+  const switched = must(iad[0], "an agent");
+  const listedAfter = async (ms: number): Promise<string[] | undefined> => {
+    await fleet.clock.run(ms);
+    return idsOf(worker.subscribeAndRead("shop"))?.toSorted();
+  };
+  fleet.place("iad", "shop", "iad-1/file/old", "iad-2/file/running", "bad");
+  await fleet.seen(worker, "shop");
+  fleet.set("down", "iad-1");
+  await fleet.clock.run(3000);
+  fleet.set("down", "iad-2");
+  Object.assign(switched, { generation: 2, restore: { settling: true, awaited: ["iad-2"] } });
+  makeStale(switched);
+  fleet.place("iad", "shop", "iad-1/file/old", "iad-2/file/dead");
+  fleet.set("running", "iad-1");
+  expect(await listedAfter(4000)).toEqual(["bad", "iad-1/file/old", "iad-2/file/running"]);
+
+  switched.restore = { awaited: ["iad-2"] };
+  expect(await listedAfter(2000)).toEqual(["iad-1/file/old", "iad-2/file/running"]);
+  fleet.place("iad", "shop", "iad-1/file/new", "iad-2/file/dead");
+  expect(await listedAfter(100)).toEqual(["iad-1/file/new", "iad-2/file/running"]);
+
+  fleet.place("iad", "shop", "iad-1/file/new", "iad-2/file/carried");
+  switched.restore = {};
+  expect(await listedAfter(2000)).toEqual(["iad-1/file/new", "iad-2/file/carried"]);
+});

@@ -111,6 +111,27 @@ test("once writers have had time to repair, a settling worker keeps only the lis
   expect(lists()).toEqual(["old", "unseen"]);
 });
 
+test("a settling worker takes an awaited worker's leased rows from the old list, and all others from its replica", async () => {
+  let awaited = ["iad-2"];
+  const machines = ["iad-1/file/new", "iad-2/file/dead"].map((id) => ({ id, address: "10.0.0.1:80" }));
+  const settling = fleet.addWorker("iad", {}, undefined, {
+    replyOf: (app) => ({ app, part: { ...OLD, machines } }),
+    isStandalone: () => true,
+    isSettling: () => true,
+    awaitedWorkers: () => awaited,
+  });
+  const list = () => idsOf(settling.subscribeAndRead("web", "endpoints"))?.toSorted();
+  fleet.place("iad", "web", "iad-1/file/old", "iad-2/file/running", "bad");
+  list();
+  await fleet.clock.run(BORROWED_MS);
+  fleet.set("down", "iad-1", "iad-2");
+  await fleet.clock.run(BORROWED_MS);
+  expect(list()).toEqual(["iad-1/file/new", "iad-2/file/running"]);
+  awaited = [];
+  await fleet.clock.run(1000);
+  expect(list()).toEqual(["iad-1/file/new", "iad-2/file/dead"]);
+});
+
 test("it moves to the fleet's first router", async () => {
   await fleet.clock.run(BORROWED_MS);
   fleet.addRouter();

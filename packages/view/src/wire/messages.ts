@@ -128,6 +128,8 @@ interface WorkerStatus {
   readonly unwritable?: true;
   /** The region was just restored, so subscribers should keep their lists of the old generation for now. */
   readonly settling?: true;
+  /** These workers are restarting for a restore, so subscribers should keep their leased rows from the old lists. */
+  readonly awaited?: readonly string[];
   /** The worker has confirmed with its peers that the fleet has no routers. Workers of 0.6.0 never send this. */
   readonly whole_fleet?: true;
 }

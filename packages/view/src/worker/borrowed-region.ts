@@ -15,6 +15,7 @@ import type { ViewConfig } from "../config.js";
 import type { SnapshotData } from "../app-snapshot.js";
 import { regionAgeFunction } from "../sources/ages.js";
 import type { RegionLink } from "../sources/region-state.js";
+import { withAwaitedRows } from "../wire/awaited-rows.js";
 import type { RegionPart } from "../wire/messages.js";
 import { withLocalCorrections } from "./amend.js";
 import type { OwnRegion } from "./own-region.js";
@@ -69,6 +70,8 @@ export class BorrowedRegion {
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
   #reachesNoPeer = false;
+  /** If not empty, a copy from the old generation supplies only the leased rows of these workers. */
+  #awaitedWorkers: readonly string[] = [];
   #isLenderWholeFleet = false;
   #isClosed = false;
   #openedMs = -Infinity;
@@ -153,23 +156,11 @@ export class BorrowedRegion {
     const status = this.#statuses.get(app);
     const entry = link?.mirror.get(app);
     if (link === undefined || entry?.part === undefined || status === undefined) return undefined;
-    const { clock, own, rules } = this.#options;
+    const { clock, own } = this.#options;
     const nowMs = clock.monotonicMs();
     const lent = withCurrentAge(entry.part, entry.atMs, nowMs);
 
-    // The region may think that this worker is dead, and lack its latest writes. Correct both from the replica.
-    // A drained or removed worker skips that, so that it does not put its own machines back into service.
-    const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
-    const part = this.#isWorkerOutOfService
-      ? lent
-      : withLocalCorrections(lent, {
-          worker: own.worker,
-          rules,
-          own: stateInReplica ?? own.replyOf(app).part,
-          hasWritten,
-          reachesNoPeer: this.#reachesNoPeer,
-          isLenderSilent: status === "kept",
-        });
+    const part = this.#corrected(app, lent, stateInReplica);
     const includesReplicaData = part !== lent; // If nothing needed correcting, the two are the same object.
 
     // The result is as stale as the worst source that went into it.
@@ -178,6 +169,26 @@ export class BorrowedRegion {
     // The old generation lacks the restored apps, so it must not prove an app absent either.
     if (includesReplicaData || this.#isSettling) staleMs = Math.max(staleMs, this.#replicaStaleMs);
     return { part, staleMs, ageMs: regionAgeFunction(link.mirror, entry, own.name) };
+  }
+
+  #corrected(app: string, lent: RegionPart, stateInReplica: RegionPart | undefined): RegionPart {
+    const { own, rules, peers } = this.#options;
+    // A drained or removed worker must not put its own machines back into service. Nor may one that has missed a
+    // restore, because the region has its machines as of the checkpoint.
+    if (this.#isWorkerOutOfService || lent.generation > (peers?.generation ?? Infinity)) return lent;
+    const inReplica = stateInReplica ?? own.replyOf(app).part;
+    const isLenderSilent = this.#statuses.get(app) === "kept";
+    if (isLenderSilent && inReplica !== undefined && this.#awaitedWorkers.length > 0)
+      return withAwaitedRows(inReplica, lent, this.#awaitedWorkers);
+    // The region may think that this worker is dead, and lack its latest writes. Correct both from the replica.
+    return withLocalCorrections(lent, {
+      worker: own.worker,
+      rules,
+      own: inReplica,
+      hasWritten: (id) => own.hasWritten?.(app, id) === true,
+      reachesNoPeer: this.#reachesNoPeer,
+      isLenderSilent,
+    });
   }
 
   close(): void {
@@ -225,13 +236,17 @@ export class BorrowedRegion {
       this.#options.own.reachesNoPeer?.() === true,
     ];
     const isLenderWholeFleet = this.canBorrow && this.#link?.peers.primary?.isWholeFleet === true;
+    const { own } = this.#options;
+    const awaitedWorkers = own.prefersOldLists?.() === true ? [] : (own.awaitedWorkers?.() ?? []);
     const affectsAllApps =
+      awaitedWorkers.join() !== this.#awaitedWorkers.join() ||
       isOutOfService !== this.#isWorkerOutOfService ||
       reachesNoPeer !== this.#reachesNoPeer ||
       isLenderWholeFleet !== this.#isLenderWholeFleet;
     this.#isLenderWholeFleet = isLenderWholeFleet;
     this.#isWorkerOutOfService = isOutOfService;
     this.#reachesNoPeer = reachesNoPeer;
+    this.#awaitedWorkers = awaitedWorkers;
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
     for (const app of apps) {
@@ -294,7 +309,8 @@ export class BorrowedRegion {
   #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
     const { viewConfig, own } = this.#options;
     // The last lender has restarted, and its services may have yet to be written again.
-    if (this.#isSettling) return own.prefersOldLists?.() === true || own.replyOf(app).part === undefined;
+    if (this.#isSettling)
+      return own.prefersOldLists?.() === true || this.#awaitedWorkers.length > 0 || own.replyOf(app).part === undefined;
     // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
     // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;

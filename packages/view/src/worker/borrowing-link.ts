@@ -20,6 +20,8 @@ export interface RegionPeers {
   readonly generation: number;
   /** While this is true, a peer of an earlier generation may lend too. */
   readonly isSettling?: () => boolean;
+  /** While this is true, a peer of a later generation may lend too. */
+  readonly isLeftBehind?: () => boolean;
 }
 
 export interface BorrowingLinkOptions {
@@ -79,9 +81,9 @@ function connectWhileCurrent(peers: RegionPeers, api: string, events: ChannelEve
   return channel;
 }
 
-function whyCannotLend(peer: AgentStatus, { generation, isSettling }: RegionPeers): string | undefined {
-  const isAwaitingTurn = peer.generation < generation && isSettling?.() === true;
-  if (peer.generation !== generation && !isAwaitingTurn)
+function whyCannotLend(peer: AgentStatus, { generation, isSettling, isLeftBehind }: RegionPeers): string | undefined {
+  const isOtherSideOfRestore = (peer.generation < generation ? isSettling : isLeftBehind)?.() === true;
+  if (peer.generation !== generation && !isOtherSideOfRestore)
     return `it has generation ${peer.generation} instead of ${generation}`;
   if (peer.behind === true) return "it has not caught up";
   if (peer.stale_ms !== undefined) return "its replica is stale";

@@ -1,160 +1,187 @@
 /**
- * Plays the turns of a rollback, from its commit on, with the agents' own decisions. Time passes in half seconds, and a
- * fault can strike after each change of any agent's stage. The model has no rows: every start restores the same data.
+ * Plays the turns of a rollback, from its commit on. Time passes in half seconds, and a fault can begin or end after
+ * each change in any agent's progress. A client writes at every agent in every tick.
+ *
+ * The model has no rows. A start saves whatever its old database has beyond the checkpoint, so the model checks that
+ * the writes which an agent acknowledged after missing its turn are also reported.
  */
-import {
-  isInLine,
-  isOwnTurn,
-  type Outstanding,
-  type PeerProgress,
-  placeOf,
-  settlingStep,
-  TURN_LIMITS,
-} from "@patina/backup";
+import { placeOf, TURN_LIMITS } from "@patina/backup";
 import type { Explorable } from "../search.js";
+import {
+  acceptsWrites,
+  advance,
+  type Agent,
+  cannotStart,
+  isLeftBehind,
+  isNew,
+  isOld,
+  progressOf,
+  restart,
+  RESTART_MS,
+  STORE_POLL_MS,
+} from "./turn-agent.js";
 
 const TICK_MS = 500;
-const DOWNLOAD_MS = 2000;
-const RESTART_MS = 8000;
-const STORE_POLL_MS = 30_000;
+/** A history ends once nothing has changed for this long, which exceeds every limit. */
+const QUIET_MS = TURN_LIMITS.settleMs + 10_000;
+/** The time in which an agent notices what a peer has done. */
+const NOTICE_MS = 2000;
+const TURN_MS = RESTART_MS + 3500;
 
-type Stage = "unaware" | "downloading" | "waiting" | "restarting" | "settling" | "settled" | "dead";
-
-interface Agent {
-  readonly node: string;
-  stage: Stage;
-  /** When it learned of the restore, exited or started. */
-  sinceMs: number;
-  observation: string;
-  observedMs: number;
-  hasSkippedMissing: boolean;
-  /** A `hang` keeps its download from ending, and a `wedge` leaves it in line for ever. */
-  fault?: "hang" | "wedge";
+export interface TurnsScope {
+  readonly agents: number;
+  readonly faults: number;
+  readonly keepLeased: boolean;
 }
 
 interface World {
   nowMs: number;
+  changedMs: number;
   hasCommand: boolean;
-  faults: number;
+  readonly keepLeased: boolean;
+  faults: readonly string[];
+  /** The agents that a fault has taken down, or has kept from returning after their exit. */
+  struck: readonly string[];
+  /** When the new generation first acknowledged a write. */
+  resumedMs?: number;
+  /** The agents that have acknowledged a write in the old generation, although they had read the restore. */
+  lateWriters: readonly string[];
   readonly agents: Agent[];
 }
 
-const PROGRESS: Record<Stage, PeerProgress> = {
-  unaware: "unaware",
-  downloading: "downloading",
-  waiting: "waiting",
-  restarting: "absent",
-  dead: "absent",
-  settling: "switched",
-  settled: "settled",
-};
-
-export function exploredTurns(size: number, faultsMax: number): Explorable<World> {
-  const agentAt = (_: unknown, index: number): Agent => ({ node: `n${index}`, ...entering("unaware", 0) });
+export function exploredTurns({ agents: size, faults: faultsMax, keepLeased }: TurnsScope): Explorable<World> {
+  const nodes = Array.from({ length: size }, (_, index) => `n${index}`);
+  const agentOf = (node: string): Agent => ({
+    node,
+    place: placeOf(node, nodes),
+    stage: "unaware",
+    sinceMs: 0,
+    peers: {},
+  });
   return {
-    begin: () => ({ nowMs: 0, hasCommand: true, faults: 0, agents: Array.from({ length: size }, agentAt) }),
+    begin: () => {
+      const agents = nodes.map(agentOf);
+      return { nowMs: 0, changedMs: 0, hasCommand: true, keepLeased, faults: [], struck: [], lateWriters: [], agents };
+    },
     choicesOf: (world) => {
-      if (isOver(world)) return [];
-      const isTelling = world.hasCommand && world.agents.some(({ stage }) => stage === "unaware");
-      const faults = world.faults < faultsMax ? world.agents.flatMap(faultsOf) : [];
-      return ["wait", ...(isTelling ? ["kill-command"] : []), ...faults];
+      const repairs = world.agents.some(cannotStart) ? ["repair"] : [];
+      if (isOver(world)) return repairs;
+      const isTelling = world.hasCommand && world.agents.some(isUntold);
+      const faults = world.faults.length < faultsMax ? faultsOf(world) : [];
+      return ["wait", ...(isTelling ? ["kill-command"] : []), ...faults, ...repairs];
     },
     copyOf: (world) => ({ ...world, agents: world.agents.map((it) => ({ ...it })) }),
     takeStep,
-    fingerprintOf: (world) => JSON.stringify(world),
+    fingerprintOf: (world) => JSON.stringify(world, (key, value: unknown) => (key === "place" ? undefined : value)),
     heal: () => undefined, // The others must finish even if a fault lasts.
     // Every history can go on with `wait` until it is over, and each tick checks the rules.
     settle: () => [],
-    reachedBy: ({ agents }) => agents.map((it) => (it.hasSkippedMissing ? "skipped" : it.stage)),
+    reachedBy: (world) => world.agents.flatMap((agent) => eventsOf(agent, world)),
   };
 }
 
-function faultsOf({ node, stage }: Agent): string[] {
-  if (stage === "dead" || stage === "settled") return [];
-  const stalls = stage === "downloading" ? ["hang", "wedge"] : [];
-  return ["crash", "kill", ...stalls].map((fault) => `${fault} ${node}`);
+function eventsOf(agent: Agent, world: World): string[] {
+  const events = {
+    lost: (agent.settling?.lost.length ?? 0) > 0,
+    "left-behind": isLeftBehind(agent),
+    hearsay: agent.hearsayMs !== undefined,
+    resumed: world.lateWriters.includes(agent.node),
+    "resumed-early":
+      world.faults.length === 0 && agent.settling?.acceptsWrites === true && agent.settling.awaited.length > 0,
+  };
+  return [progressOf(agent, world), ...Object.entries(events).flatMap(([name, holds]) => (holds ? name : []))];
+}
+
+function faultsOf({ agents }: World): string[] {
+  const own = agents.flatMap(({ node, stage, trouble }) => {
+    if (stage === "dead" || stage === "settled") return [];
+    const troubles = stage === "settling" || trouble !== undefined ? [] : ["no-room", "no-store"];
+    const stalls = stage === "departing" && trouble === undefined ? ["hang", "wedge"] : [];
+    return ["crash", "kill", ...troubles, ...stalls].map((fault) => `${fault} ${node}`);
+  });
+  return agents.some(isOld) ? [...own, "no-room all", "no-store all"] : own;
 }
 
 function takeStep(world: World, step: string): void {
-  const [kind, node] = step.split(" ");
-  const agent = world.agents.find((it) => it.node === node);
-  if (agent !== undefined) {
-    world.faults++;
-    if (kind === "hang" || kind === "wedge") agent.fault = kind;
-    else enter(world, agent, kind === "crash" ? "restarting" : "dead");
-  } else if (kind === "kill-command") {
-    world.hasCommand = false;
-  } else {
-    const stages = (): string => world.agents.map((it) => `${it.stage} ${it.hasSkippedMissing}`).join();
-    for (const before = stages(); stages() === before;) tick(world);
+  const [kind = "", node] = step.split(" ");
+  if (kind === "wait") return wait(world);
+  world.changedMs = world.nowMs;
+  if (kind === "kill-command") world.hasCommand = false;
+  else if (kind === "repair") for (const agent of world.agents.filter(cannotStart)) agent.trouble = undefined;
+  else world.faults = [...world.faults, step];
+  for (const agent of world.agents.filter((it) => it.node === node || (node === "all" && isOld(it)))) {
+    if (kind === "crash" || kind === "kill") restart(agent, world.nowMs, kind === "crash" ? "restarting" : "dead");
+    else agent.trouble = kind as Agent["trouble"];
+    if (!isOld(agent)) world.struck = [...world.struck, agent.node];
   }
+}
+
+function wait(world: World): void {
+  const observe = (): string => world.agents.map((it) => eventsOf(it, world)).join();
+  const before = observe();
+  while (!isOver(world)) {
+    tick(world);
+    if (observe() === before) continue;
+    world.changedMs = world.nowMs;
+    break;
+  }
+  if (isOver(world)) checkEnd(world);
 }
 
 function tick(world: World): void {
+  const seen = new Map(world.agents.map((it) => [it.node, progressOf(it, world)]));
   world.nowMs += TICK_MS;
-  const untold = world.agents.find(({ stage }) => stage === "unaware");
-  for (const agent of world.agents) if (agent.fault !== "wedge") advance(world, agent);
-  if (world.hasCommand && untold?.stage === "unaware") enter(world, untold, "downloading");
-  check(world);
-}
-
-function advance(world: World, agent: Agent): void {
-  const elapsedMs = world.nowMs - agent.sinceMs;
-  if (agent.stage === "unaware" && elapsedMs >= STORE_POLL_MS) return enter(world, agent, "downloading");
-  if (agent.stage === "restarting" && elapsedMs >= RESTART_MS) return enter(world, agent, "settling");
-  if (agent.stage !== "settling" && !isInLine(PROGRESS[agent.stage])) return;
-
-  const { ahead, polled } = placeOf(
-    agent.node,
-    world.agents.map(({ node }) => node),
-  );
-  const peers = world.agents.filter(({ node }) => polled.includes(node));
-  const seen = new Map(peers.map(({ node, stage }) => [node, PROGRESS[stage]]));
-  for (const peer of peers) if (peer.stage === "unaware") enter(world, peer, "downloading");
-  if (agent.stage === "settling") {
-    const isAnyMissing =
-      !agent.hasSkippedMissing && world.agents.some(({ stage }) => stage !== "settling" && stage !== "settled");
-    let outstanding: Outstanding = isAnyMissing ? "agents" : "rows";
-    if ([...seen.values()].some(isInLine)) outstanding = "turns";
-    const step = settlingStep(outstanding, elapsedMs, observe(world, agent, outstanding));
-    if (step === "skip-missing") agent.hasSkippedMissing = true;
-    if (step === "finish") enter(world, agent, "settled");
-    return;
+  const untold = world.agents.find(isUntold);
+  if (world.hasCommand && untold !== undefined) untold.hasHeard = true;
+  for (const agent of world.agents) if (agent.trouble !== "wedge") advance(agent, world, seen);
+  for (const agent of world.agents.filter((it) => acceptsWrites(it, world.nowMs))) {
+    if (isNew(agent)) world.resumedMs ??= world.nowMs;
+    else if (agent.stage === "departing" && !world.lateWriters.includes(agent.node))
+      world.lateWriters = [...world.lateWriters, agent.node];
   }
-  if (elapsedMs >= DOWNLOAD_MS && agent.fault !== "hang") agent.stage = "waiting";
-  const progress = ahead.map((node) => seen.get(node) ?? "absent");
-  const unchangedMs = observe(world, agent, progress.join());
-  const isDownloading = agent.stage === "downloading";
-  if (isOwnTurn({ ahead: progress, elapsedMs, unchangedMs, isDownloading })) enter(world, agent, "restarting");
+  checkServing(world);
+  checkWrites(world);
 }
 
-function check({ agents, faults, nowMs }: World): void {
-  const count = (...stages: Stage[]): number => agents.filter(({ stage }) => stages.includes(stage)).length;
+function checkServing({ agents, struck }: World): void {
   const lines = Math.ceil(agents.length / TURN_LIMITS.lineLength);
-  if (count("restarting", "dead") > lines + faults) throw new Error("too many agents are down together");
-  const isAnyInLine = agents.some(({ stage, fault }) => isInLine(PROGRESS[stage]) && fault !== "wedge");
-  // A line waits only for so long for another line's faulty agent.
-  if (count("settled") > 0 && isAnyInLine && (lines === 1 || faults === 0))
-    throw new Error("an agent has settled while another awaits its turn");
-  const usualMs = STORE_POLL_MS + TURN_LIMITS.lineLength * (RESTART_MS + 5000);
-  if (nowMs > usualMs + faults * 2 * TURN_LIMITS.settleMs) throw new Error("the rollback takes too long");
+  const down = agents.filter((it) => !isOld(it) && !isNew(it) && !struck.includes(it.node));
+  if (down.length > lines) throw new Error("too many agents are down together");
 }
 
-function isOver({ agents }: World): boolean {
-  return agents.every(({ stage, fault }) => stage === "settled" || stage === "dead" || fault === "wedge");
+function checkWrites(world: World): void {
+  const { agents, nowMs, faults, resumedMs, lateWriters } = world;
+  if (agents.some(({ node, isMarked }) => lateWriters.includes(node) && isMarked !== true))
+    throw new Error("writes that were acknowledged after the commit would not be reported");
+  const isOneLine = agents.length <= TURN_LIMITS.lineLength;
+  const isServingOldLists = (it: Agent): boolean =>
+    it.departure?.linedUpMs !== undefined && !it.departure.wasOutOfLine && !isLeftBehind(it) && it.trouble !== "wedge";
+  if (resumedMs !== undefined && agents.some(isServingOldLists) && (isOneLine || faults.length === 0))
+    throw new Error("writes have resumed while an agent awaits its turn");
+
+  const switched = agents.filter((it) => isNew(it) && nowMs - it.sinceMs > NOTICE_MS);
+  const writer = agents.find((it) => isOld(it) && it.trouble !== "wedge" && acceptsWrites(it, nowMs));
+  // An agent that lacks its store needs two witnesses, unless it has the lowest id.
+  const witnessesMin = writer?.stage === "departing" ? 1 : Math.max(2, Math.ceil(agents.length / 2));
+  if (writer !== undefined && (writer.stage === "departing" || cannotStart(writer)) && switched.length >= witnessesMin)
+    throw new Error("an agent acknowledges writes after its peers have switched");
 }
 
-/** Returns for how long the observation has been the same. */
-function observe({ nowMs }: World, agent: Agent, observation: string): number {
-  if (observation !== agent.observation) Object.assign(agent, { observation, observedMs: nowMs });
-  return nowMs - agent.observedMs;
+function checkEnd({ agents, faults, resumedMs, hasCommand }: World): void {
+  const isStuck = (it: Agent): boolean => it.stage === "dead" || it.trouble === "wedge" || cannotStart(it);
+  if (agents.some((it) => it.stage !== "settled" && !isStuck(it))) throw new Error("an agent never finishes");
+  // Without a lasting wait for the repair, the pause is that of a healthy line, and of one turn for each dead agent.
+  if (resumedMs === undefined || !faults.every((it) => it.startsWith("kill "))) return;
+  const usualMs =
+    (hasCommand ? agents.length * TICK_MS : STORE_POLL_MS) + Math.min(agents.length, TURN_LIMITS.lineLength) * TURN_MS;
+  if (resumedMs > usualMs + faults.length * TURN_LIMITS.turnMs)
+    throw new Error("a dead agent is awaited more than once");
 }
 
-function enter({ nowMs }: World, agent: Agent, stage: Stage): void {
-  Object.assign(agent, entering(stage, nowMs));
-  delete agent.fault;
+function isUntold({ stage, hasHeard }: Agent): boolean {
+  return stage === "unaware" && hasHeard !== true;
 }
 
-function entering(stage: Stage, nowMs: number): Omit<Agent, "node"> {
-  return { stage, sinceMs: nowMs, observation: "", observedMs: nowMs, hasSkippedMissing: false };
+function isOver({ agents, nowMs, changedMs }: World): boolean {
+  return nowMs - changedMs >= QUIET_MS || agents.every(({ stage }) => stage === "settled" || stage === "dead");
 }

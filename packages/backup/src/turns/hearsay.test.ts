@@ -1,0 +1,49 @@
+/** When an agent without its store believes that its peers have left it behind. */
+import { expect, test } from "vitest";
+import { judgeHearsay } from "./hearsay.js";
+import { type PeerProgress, sighted, TURN_LIMITS } from "./line.js";
+
+type Peers = Record<string, PeerProgress | undefined>;
+
+function judge(self: string, progress: Peers, nowMs = 0, confirmedMs?: number): number | undefined {
+  const asked = Object.keys(progress);
+  const polled = Object.entries(progress).flatMap(([node, it]) =>
+    it ? [[node, sighted(undefined, it, 0)] as const] : [],
+  );
+  return judgeHearsay(confirmedMs, {
+    nowMs,
+    self,
+    members: [self, ...asked],
+    asked,
+    peers: Object.fromEntries(polled),
+  });
+}
+
+test.each<[string, Peers, boolean]>([
+  ["both peers have switched", { a: "settled", b: "combining" }, true],
+  ["one has switched, and the other is in line", { a: "switched", b: "waiting" }, true],
+  ["one has switched, and the other is blocked", { a: "settled", b: "blocked" }, true],
+  ["most of those that respond have switched", { a: "settled", b: "settled", c: "unaware", d: "silent" }, true],
+  ["its only peer has switched", { a: "settled" }, true],
+  ["none has switched", { a: "blocked", b: "waiting" }, false],
+  ["only half have switched", { a: "settled", b: "unaware" }, false],
+  ["the other has only heard of it too", { a: "settled", b: "unconfirmed" }, false],
+  ["a poll is still under way", { a: "settled", b: "settled", c: undefined }, false],
+])("if %s", (_, peers, isLeftBehind) => {
+  expect(judge("z", peers) !== undefined).toBe(isLeftBehind);
+});
+
+test.each(["a", "c", "d"])("if all reach only the faulty peer %s, exactly one agent believes it", (faulty) => {
+  const members = ["a", "b", "c", "d"];
+  const seenBy = (self: string): Peers =>
+    Object.fromEntries(members.filter((it) => it !== self).map((it) => [it, it === faulty ? "settled" : "silent"]));
+  expect(members.filter((self) => self !== faulty && judge(self, seenBy(self)) !== undefined)).toHaveLength(1);
+});
+
+test("a verdict outlasts a restart of the witnesses, but neither their absence nor their contradiction", () => {
+  const { hearsayMs } = TURN_LIMITS;
+  expect(judge("z", { a: "settled", b: "silent" }, hearsayMs, 0)).toBe(hearsayMs);
+  expect(judge("z", { a: "exited", b: "silent" }, hearsayMs - 1, 0)).toBe(0);
+  expect(judge("z", { a: "exited", b: "silent" }, hearsayMs, 0)).toBeUndefined();
+  expect(judge("z", { a: "settled", b: "unaware" }, 1, 0)).toBeUndefined();
+});

@@ -1,0 +1,50 @@
+/**
+ * Decides whether an agent that cannot read a restore in its store believes its peers that there was one. The verdict
+ * only takes the agent out of service. Its data is replaced only when the store says so.
+ */
+import { type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
+
+export interface HearsayFacts {
+  readonly nowMs: number;
+  readonly self: string;
+  /** All members of the agent's generation, whether or not they respond. */
+  readonly members: readonly string[];
+  /** The members that are being polled. */
+  readonly asked: readonly string[];
+  readonly peers: Sightings;
+}
+
+/** Returns when the peers last confirmed that they have left this agent behind, or undefined if they have not. */
+export function judgeHearsay(confirmedMs: number | undefined, facts: HearsayFacts): number | undefined {
+  const { nowMs, asked, peers } = facts;
+  const responding = asked.filter((node) => hasResponded(peers[node]));
+  const witnesses = responding.filter((node) => isWitness(peers[node]));
+  const isMost = 2 * witnesses.length > responding.length;
+  const hasAnySwitched = witnesses.some((node) => stands(peers[node], "back"));
+
+  if (confirmedMs !== undefined) {
+    if (responding.length > 0 && !isMost) return undefined;
+    if (hasAnySwitched) return nowMs;
+    return nowMs - confirmedMs < TURN_LIMITS.hearsayMs ? confirmedMs : undefined;
+  }
+  // The first response is not the majority's.
+  if (asked.some((node) => peers[node] === undefined) || !isMost || !hasAnySwitched) return undefined;
+  return witnesses.length > 1 || believesSoleWitness(witnesses, facts) ? nowMs : undefined;
+}
+
+function hasResponded(peer: Sighting | undefined): boolean {
+  return peer !== undefined && peer.progress !== "exited" && peer.progress !== "silent";
+}
+
+/** A witness has read the restore in its own store. An agent that merely repeats what it has heard is none. */
+function isWitness(peer: Sighting | undefined): boolean {
+  return stands(peer, "back") || stands(peer, "in-line") || peer?.progress === "blocked";
+}
+
+/**
+ * In a partition, several agents may each reach only the same faulty peer, such as one with another fleet's store. Only
+ * the member with the lowest id believes a single witness, so that such a peer cannot stop them all.
+ */
+function believesSoleWitness(witnesses: readonly string[], { self, members }: HearsayFacts): boolean {
+  return members.every((node) => node >= self || witnesses.includes(node));
+}

@@ -9,6 +9,7 @@
  * _router_ is a global agent that indexes which regions run each app.
  */
 import type {
+  AppError,
   ContestedRow,
   ErrorCode,
   FencedWrite,
@@ -248,6 +249,8 @@ export interface CheckpointsPort {
   ageMs(): number | null;
   /** Counts, for each table, this agent's rows that are missing or different in the checkpoint. */
   countRowsChangedSince(id: string): Promise<Readonly<Record<string, number>>>;
+  /** Returns the errors that this agent would meet if the restore were committed now. */
+  restoreObstacles(planned: Body<Api["checkRestore"]>): Promise<readonly AppError[]>;
 }
 
 /** Ownership of rows in tables with an owner column. */

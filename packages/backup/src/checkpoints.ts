@@ -14,6 +14,7 @@ import {
   readManifest,
   verifyCheckpoint,
 } from "@patina/checkpoint";
+import type { Api, Body } from "@patina/contract";
 import type { CheckpointNote } from "@patina/database";
 import { newBytes } from "@patina/system";
 import type { DeltaThread } from "./taking/delta-thread.js";
@@ -27,6 +28,7 @@ export interface CheckpointParts {
   /** The thread that finds the changes beyond a checkpoint, given the checkpoint's transactions (`holdings`). */
   readonly deltas: DeltaThread;
   readonly drill: (id: string) => Promise<Proof>;
+  readonly restoreObstacles: CheckpointsPort["restoreObstacles"];
   /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
   readonly status: { measure(): { readonly behindSeconds: number; readonly ageSeconds: number } };
@@ -43,7 +45,7 @@ export function isRequestError(thrown: unknown): boolean {
 export class Checkpoints implements CheckpointsPort {
   readonly #parts: CheckpointParts | undefined;
 
-  /** `parts` is undefined if the agent has no object store, in which case every method throws. */
+  /** `parts` is undefined if the agent has no object store, in which case requests fail. */
   constructor(parts: CheckpointParts | undefined) {
     this.#parts = parts;
   }
@@ -93,6 +95,10 @@ export class Checkpoints implements CheckpointsPort {
     return deltas.countBeyond((await readManifest(objects, cluster, id)).holdings);
   }
 
+  async restoreObstacles(planned: Body<Api["checkRestore"]>): Promise<readonly AppError[]> {
+    return this.#parts?.restoreObstacles(planned) ?? [noStoreError()];
+  }
+
   async probe(): Promise<string> {
     const { objects, cluster } = this.#configured();
     return writeProbe(objects, cluster);
@@ -110,10 +116,14 @@ export class Checkpoints implements CheckpointsPort {
 
   #configured(): CheckpointParts {
     if (this.#parts !== undefined) return this.#parts;
-    throw new AppError("bad-request", "this agent has no object store for checkpoints", {
-      hint: 'Set store = "file:///…" under [checkpoint] in its configuration and restart it.',
-    });
+    throw noStoreError();
   }
+}
+
+function noStoreError(): AppError {
+  return new AppError("bad-request", "this agent has no object store for checkpoints", {
+    hint: 'Set store = "file:///…" under [checkpoint] in its configuration and restart it.',
+  });
 }
 
 /**

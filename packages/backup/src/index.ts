@@ -34,6 +34,7 @@ export {
   withRestoredState,
   withTemporaryRestore,
 } from "./restoring/restore-chains.js";
+export { STORE_CHECK_WITHIN_MS } from "./restoring/restore-obstacles.js";
 export { isAnyRunning, remedyForLoss } from "./restoring/restore-generation.js";
 export {
   isFutureTimestamp,

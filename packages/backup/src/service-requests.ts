@@ -4,6 +4,7 @@
  * announces the result to the other members.
  */
 import { Checkpoints } from "./checkpoints.js";
+import { findRestoreObstacles } from "./restoring/restore-obstacles.js";
 import { Upkeep } from "./schedule/upkeep.js";
 import { revokedNodesIn } from "./shut-out-watch.js";
 import { type BackupContext, reportFailure } from "./service-context.js";
@@ -35,6 +36,7 @@ export function createApi(context: BackupContext, jobs: BackupJobs, upkeep: Upke
     takeBase: async () => jobs.takeAndAnnounceBase({ isManual: true }),
     deltas: jobs.deltaThread, // The background thread for incremental checkpoints.
     drill: async (id) => upkeep.drill(id), // `Upkeep` runs every drill, because it must learn of every failed drill.
+    restoreObstacles: async (planned) => findRestoreObstacles(context, planned),
     status,
     onFailed: (work, err) => {
       status.onFailed(work, err);

@@ -31,3 +31,4 @@ export { surveyFleet } from "./store/survey.js";
 export { copyAndCommitMove, switchAgents } from "./store/move-store.js";
 export type { RestorePlan } from "./procedures/request.js";
 export { switchingLines } from "./procedures/switching.js";
+export { needsForce } from "./procedures/agent-checks.js";

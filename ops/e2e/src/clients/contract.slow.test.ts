@@ -135,6 +135,7 @@ test("checkpoints", async () => {
   const { id } = await worker.call(API.createCheckpoint);
   const ofOne = [API.getCheckpoint, API.verifyCheckpoint, API.drillCheckpoint, API.countBeyondCheckpoint];
   for (const route of [...ofOne, API.previewRestore]) await worker.call(route, { path: { id } });
+  await worker.call(API.checkRestore, { body: { checkpoint: id, bytes: 1 } });
   const ofAll = [API.listCheckpoints, API.listCheckpointNotes, API.probeStore, API.checkGeneration];
   await worker.call(API.stepStoreMove, { body: { step: "switch", store: fleet.checkpoints } });
   for (const wrong of [{ store: "" }, { store: fleet.checkpoints, key: "no key" }])

@@ -5,6 +5,7 @@
  */
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
+import { bodyOf } from "../bodies/declared-body.js";
 import { serve } from "../serve.js";
 import type { CheckpointsPort, GenerationsPort } from "../ports.js";
 
@@ -31,6 +32,10 @@ export function addCheckpointRoutes(
   }));
   // Writes a small object. A caller that then finds the object knows that it uses the same store as this agent.
   serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
+  serve(app, API.checkRestore, async (c) => {
+    const obstacles = await checkpoints.restoreObstacles(await bodyOf(c, API.checkRestore));
+    return { obstacles: obstacles.map(({ code, message }) => ({ code, message })) };
+  });
   serve(app, API.getPendingRestore, async () => ({
     pending: (await generations?.pending()) ?? null,
     takes_turns: true,

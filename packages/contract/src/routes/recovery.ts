@@ -209,6 +209,27 @@ export const recoveryRoutes = declare({
       z.object({ probe: z.string().optional().describe("The object that `check` has written.") }),
     ),
   },
+  checkRestore: {
+    at: "POST /v1/restore-checks",
+    summary:
+      "Checks whether this agent could restore now: it can read the store, has the disk space, and would start again. Changes nothing.",
+    right: "operate",
+    isRepeatable: true,
+    body: named("PlannedRestore", () =>
+      z.strictObject({
+        checkpoint: z.string().min(1).optional().describe("A checkpoint that the agent would have to read."),
+        bytes: z.int().min(0).describe("The uncompressed size of the download."),
+      }),
+    ),
+    hint: "Use `patina region rollback --region REGION --to TIME --dry-run`.",
+    answer: named("RestoreObstacles", () =>
+      z.object({
+        obstacles: z
+          .array(z.object({ code: z.string(), message: z.string() }))
+          .describe("The errors that a restore would meet. Empty if the agent could restore."),
+      }),
+    ),
+  },
   getPendingRestore: {
     at: "GET /v1/generation",
     summary: "Checks the object store for a restore or a rollback that this agent has not applied yet.",

@@ -5,10 +5,14 @@
  * The agent is asked to read the store's generation, a number that each restore increases. The answer is not needed:
  * the agent first checks who owns the store, so the request fails if the owner is another fleet.
  */
+import { AppError, asAppError } from "@patina/base";
 import { highestGenerationInUse, type ObjectStore } from "@patina/checkpoint";
 import { triggerGenerationCheck, type RunningAgent } from "./running-agents.js";
 
-/** If there is no agent to ask, the store is accepted. */
+/** Several agents are asked together, because one of them may be unable to read its store. */
+const ASKED_MAX = 3;
+
+/** The first agent that can read its store decides. If there is no agent with a store to ask, the store is accepted. */
 export async function haveAgentCheckStore(
   objects: ObjectStore,
   cluster: string,
@@ -17,6 +21,16 @@ export async function haveAgentCheckStore(
 ): Promise<void> {
   const storeGeneration = await highestGenerationInUse(objects, cluster);
   // An agent that finds a newer generation than its own restarts, which a dry run must not cause.
-  const agent = isDryRun ? running.find(({ generation }) => generation >= storeGeneration) : running[0];
-  if (agent !== undefined) await triggerGenerationCheck(agent);
+  const agents = running.filter(({ generation }) => !isDryRun || generation >= storeGeneration).slice(0, ASKED_MAX);
+  const decided = new AbortController();
+  let error: AppError | undefined;
+  const ask = async (agent: RunningAgent): Promise<void> => {
+    const outcome = await triggerGenerationCheck(agent, decided.signal).catch(asAppError);
+    const hasNoStore = outcome === 0;
+    if (decided.signal.aborted || hasNoStore) return;
+    error = outcome instanceof AppError ? outcome : undefined;
+    if (error === undefined || error.code === "store-foreign") decided.abort();
+  };
+  await Promise.all(agents.map(ask));
+  if (error !== undefined) throw error;
 }

@@ -110,7 +110,7 @@ async function advance(
     const isInLine = told.has(agent) && (stage === "downloading" || stage === "waiting");
     if (runningAgent.generation < generation && !isInLine) {
       told.add(agent);
-      const found = await triggerGenerationCheck(agent);
+      const found = await triggerGenerationCheck(agent, new AbortController().signal);
       if (found > generation) return { laterGeneration: found };
       if (found === generation) return `has found generation ${generation}`;
       return `finds no generation ${generation}: compare its checkpoint.store with this command's`;

@@ -113,8 +113,13 @@ export async function openNextGeneration(
     by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
     // `refused` lists the checkpoints that the restore did not trust, such as those of a revoked host.
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
-    resume: JSON.stringify({ request: requestIdentity(restore), plan }),
+    resume: JSON.stringify({ request: requestIdentity(restore), plan: withoutFaults(plan) }),
   });
+}
+
+/** The record must stay small, and the agents' faults would be outdated by the time that a run is resumed. */
+function withoutFaults(plan: RestorePlan): RestorePlan {
+  return { ...plan, switching: plan.switching && { ...plan.switching, unable: undefined, unchecked: undefined } };
 }
 
 export interface InterruptedRun {

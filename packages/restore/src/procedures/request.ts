@@ -31,6 +31,8 @@ export interface RestoreCluster {
   readonly isDryRun?: boolean;
   /** Restarts all running agents together, instead of in turns. */
   readonly isAtOnce?: boolean | undefined;
+  /** Restores even if half or more of the running agents cannot. */
+  readonly isForced?: boolean | undefined;
   /** Called with the plan before anything is changed. It can throw to cancel the restore. */
   readonly confirm?: (plan: RestorePlan) => Promise<void>;
   /**
@@ -68,6 +70,11 @@ const schemaNoteSchema = z.object({
 });
 
 export type SchemaNote = z.infer<typeof schemaNoteSchema>;
+
+/** An error that an agent has reported or caused. An agent can have several. */
+const agentFaultSchema = z.object({ agent: z.string(), code: z.string(), reason: z.string() });
+
+export type AgentFault = z.infer<typeof agentFaultSchema>;
 
 /** The plan is saved in the object store. This schema validates it when an interrupted restore is resumed. */
 export const planSchema = z.object({
@@ -124,8 +131,10 @@ export const planSchema = z.object({
       nodes: z.array(z.string()),
       inTurns: z.boolean(),
       older: z.string().optional(),
-      /** Names the agents that cannot write to their disks. */
-      unwritable: z.string().optional(),
+      /** Why some agents cannot restore now. */
+      unable: z.array(agentFaultSchema).optional(),
+      /** Why some agents could not be checked. */
+      unchecked: z.array(agentFaultSchema).optional(),
       /** Names the agents that are still switching to an earlier restore. */
       unsettled: z.string().optional(),
     })

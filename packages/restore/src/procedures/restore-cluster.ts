@@ -23,9 +23,10 @@ import { waitForRouters } from "./routers.js";
 import { findRunningAgents, type RunningAgent } from "./running-agents.js";
 
 /**
- * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
- * `checkpoint-conflict` before anything is changed. After the commit, `checkpoint-conflict` means that a later restore
- * has overtaken this one. After any other error or a kill, the same request finishes the work.
+ * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged`,
+ * `agents-cannot-restore` and `checkpoint-conflict` before anything is changed. After the commit, `checkpoint-conflict`
+ * means that a later restore has overtaken this one. After any other error or a kill, the same request finishes the
+ * work.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;

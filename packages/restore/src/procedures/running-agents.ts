@@ -81,9 +81,9 @@ export async function runningNodes(running: readonly RunningAgent[]): Promise<Se
  * Makes the agent read the newest generation in its store, and returns that number. The agent restarts if it is in an
  * older generation.
  */
-export async function triggerGenerationCheck({ api }: FleetAgent): Promise<number> {
+export async function triggerGenerationCheck({ api }: FleetAgent, signal: AbortSignal): Promise<number> {
   const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
-  return (await client.call(API.checkGeneration)).generation ?? 0;
+  return (await client.call(API.checkGeneration, { signal })).generation ?? 0;
 }
 
 /** Lists agents for a message, as in "a, b, c, d, e and 2 more". */

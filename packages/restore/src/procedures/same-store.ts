@@ -15,6 +15,7 @@ import type { RunningAgent } from "./running-agents.js";
 
 /** The timeout is long, because the agent has to contact its store before it responds. */
 const ANSWER_WITHIN_MS = 30_000;
+const PROBE_ROUNDS_MAX = 2;
 
 /**
  * Throws `store-differs` or `store-foreign` if agents report their stores, and none can be shown to be the command's
@@ -26,11 +27,16 @@ export async function assertAgentsUseStore(
   running: readonly RunningAgent[],
 ): Promise<void> {
   const pairs = (await mapLimited(running, askForStoreUrl)).flat();
-  // The map keeps one agent for each distinct URL, so that each URL is tested only once.
-  const causes = await probeForStoreMismatch(
-    ourStore,
-    new Map(pairs.map(([url, agent]) => [url, { ...agent, cluster }])),
-  );
+  // Each round tests each distinct URL once. A further round asks other agents, in case the first cannot write.
+  let untested = pairs;
+  let causes: string[] | undefined;
+  for (let round = 0; round < PROBE_ROUNDS_MAX && untested.length > 0; round++) {
+    const agentByUrl = new Map(untested.map(([url, agent]) => [url, { ...agent, cluster }]));
+    const mismatch = await probeForStoreMismatch(ourStore, agentByUrl);
+    if (mismatch === undefined) return;
+    causes ??= mismatch;
+    untested = untested.filter(([url, { api }]) => agentByUrl.get(url)?.api !== api);
+  }
   if (causes === undefined) return;
   // The stores differ. If the command's store even belongs to another fleet, report that instead. This test needs the
   // operator's CAs (`claimant.authorities`).

@@ -30,12 +30,19 @@ export async function uploadInitialDatabase(objects: ObjectStore, initial: Initi
   return takeCheckpoint({ objects, cluster: image.cluster, path, facts });
 }
 
-/** Writes a delta file, and describes it. Returns undefined if a base is needed. */
-function tryDelta({ database, branches, parent, isRestamped }: InitialDatabase) {
+/** Returns the checkpoint on which a delta can build, or undefined if a base is needed. */
+export function deltaParentOf({ branches, parent, isRestamped }: InitialDatabase): Manifest | undefined {
   // A delta has only the transactions that the parent lacks. Rows can also change outside any such transaction, if the
   // restore has merged several chains of checkpoints (`branches`), or lowered future timestamps (`isRestamped`).
   const mayHaveUnversionedChanges = branches.length !== 1 || isRestamped;
-  if (parent === undefined || mayHaveUnversionedChanges) return undefined;
+  return mayHaveUnversionedChanges ? undefined : parent;
+}
+
+/** Writes a delta file, and describes it. Returns undefined if a base is needed. */
+function tryDelta(initial: InitialDatabase) {
+  const { database } = initial;
+  const parent = deltaParentOf(initial);
+  if (parent === undefined) return undefined;
   const path = `${database}.delta`;
   const delta = takeDelta(database, manifestHoldings(parent), path);
   if (delta.kind !== "delta") return undefined;

@@ -1,23 +1,25 @@
 /** Plans how the running agents switch to the restored data, and tells the operator what that means for lookups. */
 import { PatinaClient } from "@patina/api/client";
 import { TURN_LIMITS } from "@patina/backup";
+import { printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { mapLimited } from "@patina/operator";
+import type { AgentCheck } from "./agent-checks.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
-import { ANSWER_WITHIN_MS, namesOf, type RunningAgent, runningNodes } from "./running-agents.js";
+import { ANSWER_WITHIN_MS, namesOf, runningNodes } from "./running-agents.js";
 
 export async function planSwitching(
   { isAtOnce = false }: RestoreCluster,
-  running: readonly RunningAgent[],
+  checks: readonly AgentCheck[],
 ): Promise<Pick<RestorePlan, "switching">> {
-  if (running.length === 0) return {};
-  const older = (await mapLimited(running, async (agent) => ((await isOlderRelease(agent)) ? [agent] : []))).flat();
+  if (checks.length === 0) return {};
+  const running = checks.map(({ agent }) => agent);
+  const older = checks.flatMap(({ agent, verdict }) => (verdict === "older" ? [agent] : []));
+  const unable = checks.flatMap((check) => (check.verdict === "unable" ? check.faults : []));
+  const unchecked = checks.flatMap((check) => (check.verdict === "unknown" ? check.faults : []));
   const nodes = [...(await runningNodes(running))];
   const states = await mapLimited(running, async ({ api }) =>
     new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.getReadiness).catch(() => undefined),
-  );
-  const unwritable = running.filter(
-    (_, at) => states[at]?.findings?.some(({ name }) => name === "unwritable-disk") === true,
   );
   const unsettled = running.filter((_, at) => states[at]?.restore !== undefined);
   return {
@@ -25,26 +27,22 @@ export async function planSwitching(
       nodes,
       inTurns: !isAtOnce,
       ...(older.length > 0 && { older: namesOf(older) }),
-      ...(unwritable.length > 0 && { unwritable: namesOf(unwritable) }),
+      ...(unable.length > 0 && { unable }),
+      ...(unchecked.length > 0 && { unchecked }),
       ...(unsettled.length > 0 && { unsettled: namesOf(unsettled) }),
     },
   };
 }
 
-async function isOlderRelease({ api }: RunningAgent): Promise<boolean> {
-  return new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.getPendingRestore).then(
-    (answer) => answer.takes_turns !== true,
-    () => true, // The earliest releases lack the route.
-  );
-}
-
 /** The plan's lines about lookups and writes during the switch. */
 export function switchingLines({ switching }: Pick<RestorePlan, "switching">): string[] {
   if (switching === undefined) return [];
-  const { unwritable, unsettled } = switching;
+  const { unable = [], unchecked = [], unsettled } = switching;
   const lines = turnLines(switching);
-  if (unwritable !== undefined)
-    lines.push(`warning: these agents will stay down until they can write to their disks: ${unwritable}`);
+  for (const { agent, reason } of unable)
+    lines.push(printable(`warning: ${agent} cannot restore now, and keeps the old data until it can: ${reason}`));
+  for (const { agent, reason } of unchecked)
+    lines.push(printable(`warning: ${agent} may be unable to restore: ${reason}`));
   if (unsettled !== undefined)
     lines.push(`warning: lookups may fail, because these agents have not finished the previous restore: ${unsettled}`);
   return lines;

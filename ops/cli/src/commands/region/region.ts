@@ -24,6 +24,8 @@ const AT_ONCE = [
   "restart all agents together: the old data goes sooner, but lookups fail meanwhile",
 ] as const;
 
+const FORCE = ["--force", "continue even if half or more of the running agents cannot restore now"] as const;
+
 export function addRegion(program: Command): void {
   const region = program.command("region");
   addRegionAdd(region);
@@ -38,6 +40,7 @@ export function addRegion(program: Command): void {
     .action(passRegionTo(rollback));
   withDestructiveOptions(withCommon(withRegion(region.command("readmit"))))
     .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
+    .option(...FORCE)
     .action(passRegionTo(readmit));
   addRegionUndo(region);
   addRegionSplit(region);
@@ -54,6 +57,7 @@ export function addRegion(program: Command): void {
   withDestructiveOptions(withCommon(global.command("rebuild")))
     .description("discard the index, and build it from the regions again")
     .option(...AT_ONCE)
+    .option(...FORCE)
     .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
@@ -64,6 +68,7 @@ function withRestoreOptions(command: Command): Command {
   )
     .requiredOption("--from <checkpoint>", from, checkpointArgument)
     .option(...AT_ONCE)
+    .option(...FORCE)
     .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
     .option("--replace", "replace existing data; agents restart, and keep their old data directories");
 }
@@ -73,6 +78,7 @@ function withRollbackOptions(command: Command): Command {
     withCommon(command.description("reset a running cluster to a checkpoint, as a new generation")),
   )
     .option(...AT_ONCE)
+    .option(...FORCE)
     .requiredOption("--to <checkpoint>", CHECKPOINT_HELP, checkpointArgument);
 }
 

@@ -5,7 +5,7 @@
 import { printable } from "@patina/base";
 import { abbreviatedList, clusterFlag } from "@patina/health";
 import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
-import { type RestoredCluster, type RestorePlan, switchingLines } from "@patina/restore";
+import { needsForce, type RestoredCluster, type RestorePlan, switchingLines } from "@patina/restore";
 import { counted, renderTable } from "../../output.js";
 
 /** `isCopy` means that the data comes from another fleet's store. */
@@ -141,8 +141,9 @@ export function dryRunText(plan: RestoredCluster, mode: "restore" | "replace" | 
       ? ""
       : ` Each agent would download ${counted(storedBytes, "byte")} (${counted(checkpoints, "checkpoint")}).`;
   const flag = mode === "restore" && running.length > 0 ? "with --replace instead of --dry-run" : "without --dry-run";
+  const condition = needsForce(plan) ? " Too many agents cannot restore now, so fix them first, or add --force." : "";
   return `${remarks(plan)}${cluster} would start generation ${generation} with ${rowsText(rows)} and ${tokens}.${download}
-Nothing was changed. To carry out the plan, run the command again ${flag}.\n`;
+Nothing was changed. To carry out the plan, run the command again ${flag}.${condition}\n`;
 }
 
 export function restoredText(result: RestoredCluster, took: string): string {

@@ -110,6 +110,7 @@ interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly keepLeased?: boolean;
   readonly store?: string;
   readonly atOnce?: boolean;
+  readonly force?: boolean;
 }
 
 interface RestoreOutcome {
@@ -141,6 +142,7 @@ async function runRestore(
     keepsLeased: options.keepLeased === true,
     isDryRun: dryRun === true,
     isAtOnce: options.atOnce,
+    isForced: options.force,
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {
       progress.end();

@@ -155,8 +155,14 @@ export type RestorePlan = z.infer<typeof planSchema>;
 
 export interface RestoredAgent {
   readonly agent: string;
-  /** `begun anew` means that the agent has restarted with the restored data, and is ready. */
-  readonly state: "begun anew" | "unreachable";
+  /**
+   * - `begun anew`: the agent has restarted with the restored data, and is ready.
+   * - `unreachable`: the agent has not responded since before the plan.
+   * - `not back`: the agent was running, and the command has stopped waiting for it.
+   */
+  readonly state: "begun anew" | "unreachable" | "not back";
+  /** Why the agent is not back. It continues a sentence that begins with the agent's name. */
+  readonly reason?: string;
   /** The path to which the agent's old data directory was moved. Null unless that path is on this host. */
   readonly quarantine: string | null;
 }

@@ -8,7 +8,7 @@
  */
 import { backUpAndRecreateRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { findRegionAgent, GLOBAL_CLUSTER, settleMoves } from "@patina/operator";
+import { agentsOfCluster, findRegionAgent, type Fleet, GLOBAL_CLUSTER, settleMoves } from "@patina/operator";
 import { switchAgentsToGeneration } from "./agents.js";
 import { buildAndCommit } from "./commit-restore.js";
 import { openFleetStore } from "./fleet-store.js";
@@ -26,7 +26,7 @@ import { findRunningAgents, type RunningAgent } from "./running-agents.js";
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged`,
  * `agents-cannot-restore` and `checkpoint-conflict` before anything is changed. After the commit, `checkpoint-conflict`
  * means that a later restore has overtaken this one. After any other error or a kill, the same request finishes the
- * work.
+ * work. So it does if the result lists an agent as `not back`.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;
@@ -66,7 +66,7 @@ async function finishRestore(
   objects: ObjectStore,
   plan: RestorePlan,
 ): Promise<Pick<RestoredCluster, "agents" | "started" | "routersBehind" | "moves">> {
-  const { fleet, cluster, say } = restore;
+  const { cluster, say } = restore;
   const watch = new OvertakingWatch(objects, plan);
   // Make a spare copy of the record that opened the generation. If it were lost, the next agent to start would load
   // the data from before the restore.
@@ -77,6 +77,9 @@ async function finishRestore(
   const agents = await switchAgentsToGeneration(restore, plan, launched, watch);
   // An agent has "begun anew" once it has restarted with the restored data, and is ready.
   const started = agents.some(({ state }) => state === "begun anew");
+  // An agent that is not back may still serve the old data, on which the remaining steps must not act.
+  const notBack = agents.flatMap(({ agent, state }) => (state === "not back" ? [agent] : []));
+  const fleet = withoutAgents(restore.fleet, cluster, notBack);
 
   if (started && fleet.global.length > 0) say("waiting for the routers");
   const routersBehind = started ? await waitForRouters(fleet, plan, watch) : [];
@@ -85,8 +88,15 @@ async function finishRestore(
   // move.
   const moves = started && cluster !== GLOBAL_CLUSTER ? await settleMoves({ fleet, mayWrite: true }) : undefined;
   if (moves !== undefined) await watch.check();
-  await markFinished(objects, plan);
+  // The command fails if an agent is not back, and a script may then repeat it. That must not restore a second time.
+  if (notBack.length === 0) await markFinished(objects, plan);
   return { agents, started, routersBehind, moves };
+}
+
+function withoutAgents(fleet: Fleet, cluster: string, names: readonly string[]): Fleet {
+  const others = agentsOfCluster(fleet, cluster).filter(({ name }) => !names.includes(name));
+  if (cluster === GLOBAL_CLUSTER) return { ...fleet, global: others };
+  return { ...fleet, regions: { ...fleet.regions, [cluster]: others } };
 }
 
 /** Checks the cluster, builds its new state, and commits it. A dry run only returns the plan. */

@@ -125,9 +125,11 @@ const NO_ROWS = "none";
  * If the command is interrupted, the agents may still complete the restore. Running the command again then has nothing
  * left to do, and its result has `resumed: "followed"`.
  */
-function alreadyRestoredText({ cluster, generation }: RestoredCluster): string {
-  return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an interrupted run had started.
-Writes since then are kept. To revert them too, run the command once more.\n`;
+function alreadyRestoredText({ cluster, generation, agents }: RestoredCluster): string {
+  // While an agent is not back, the next run would only wait for it again.
+  const isFinished = agents.every(({ state }) => state !== "not back");
+  return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an earlier run had started.
+Writes since then are kept.${isFinished ? " To revert them too, run the command once more." : ""}\n`;
 }
 
 /** Returns the text that a dry run prints after the plan. */

@@ -6,6 +6,7 @@
  * - `readmit` lets a region publish its apps again after it lost everything and started over.
  */
 import { openSource } from "@patina/backup";
+import { AppError, printable } from "@patina/base";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, callerName, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import {
@@ -64,6 +65,7 @@ export async function restore(cluster: string, options: RestoreFlags): Promise<v
     if (dryRun === true) return dryRunText(result, mode);
     return restoredText(result, took) + (result.moves ? movesText(result.moves) : "");
   });
+  failIfNotBack(result);
   if (dryRun === true || result.started) return;
   note(
     "No agent answers. Each one restores itself when it starts (`npm start`, or your service manager), or within a minute if it is running but unreachable from this host.",
@@ -104,6 +106,22 @@ function printRolledBack({ output, dryRun }: RunFlags, { result, took }: Restore
     if (dryRun === true) return dryRunText(result, "rollback");
     return rolledBackText(result, took) + (result.moves ? movesText(result.moves) : "");
   });
+  failIfNotBack(result);
+}
+
+/** Throws `agent-unreachable`. Call it after printing the result, because the restore itself has taken effect. */
+function failIfNotBack({ cluster, generation, agents }: RestoredCluster): void {
+  const notBack = agents.filter(({ state }) => state === "not back");
+  if (notBack.length === 0) return;
+  const causes = notBack.map(({ agent, reason = "" }) => `\n  ${printable(`${agent} ${reason}`)}`);
+  throw new AppError(
+    "agent-unreachable",
+    `generation ${generation} of ${cluster} has started, but these agents are not back:${causes.join("")}`,
+    {
+      hint: "Do not restore again. Fix the cause, and start any agent that has stopped: it then restores itself. `patina status` shows when it is back.",
+      details: { agents: notBack.map(({ agent }) => agent) },
+    },
+  );
 }
 
 interface RunFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {

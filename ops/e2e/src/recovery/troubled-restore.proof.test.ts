@@ -1,0 +1,113 @@
+/** What a restore command says and does if some hosts cannot take their turn. */
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { API } from "@patina/contract";
+import type { RestoredCluster } from "@patina/restore";
+import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+import { generationAt, workerInTurn } from "../testing/restores.js";
+import { putMachines } from "../testing/schedulers.js";
+import { checkpointOf } from "../testing/undoing.js";
+
+let fleet: Fleet;
+let checkpoint: string;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 3 });
+  checkpoint = await checkpointOf(fleet);
+});
+afterAll(async () => fleet.stop());
+
+async function rollBack(...flags: string[]): Promise<CommandResult> {
+  return fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint, ...flags);
+}
+
+/** Returns the function that repairs the host. */
+function breakConfig({ config }: Host): () => void {
+  const text = readFileSync(config, "utf8");
+  writeFileSync(config, `misspelt = true\n${text}`);
+  return () => writeFileSync(config, text);
+}
+
+async function loseStore(host: Host): Promise<() => Promise<void>> {
+  await host.restart({ "checkpoint.key_file": join(host.etc, "missing.json") });
+  return async () => host.restart({ "checkpoint.key_file": undefined });
+}
+
+test("an agent reports a lack of room, and a router its missing certificate", async () => {
+  const { obstacles } = await fleet.client("iad-1").call(API.checkRestore, { body: { checkpoint, bytes: 2 ** 50 } });
+  expect(obstacles).toMatchObject([{ code: "disk-full" }]);
+
+  const { client, tlsDir } = fleet.host("global-1");
+  const check = async () => (await client.call(API.checkRestore, { body: { bytes: 0 } })).obstacles;
+  expect(await check()).toEqual([]);
+  renameSync(tlsDir, `${tlsDir}.away`);
+  const withoutFiles = await check().finally(() => renameSync(`${tlsDir}.away`, tlsDir));
+  expect(withoutFiles).toContainEqual({ code: "config-invalid", message: expect.stringContaining("gossip.") });
+});
+
+test("the plan names each host with its cause, and half of the hosts make the command refuse", async () => {
+  await putMachines(fleet.host("iad-2"), ["bad-1"]);
+  const repairStore = await loseStore(fleet.host("iad-1"));
+  const one = await rollBack("--dry-run");
+  expect(one.status, one.stderr).toBe(0);
+  expect(one.stderr).toMatch(/warning: iad-1 cannot restore now.*missing\.json/);
+  expect(one.stderr).toContain("revert at least 1 row in machines");
+  expect(one.stderr + one.stdout).not.toMatch(/too old|--force/);
+
+  const repairConfig = breakConfig(fleet.host("iad-2"));
+  expect((await rollBack("--dry-run")).stdout).toContain("add --force");
+  const { switching } = JSON.parse((await rollBack("--dry-run", "-o", "json")).stdout) as RestoredCluster;
+  expect(switching?.unable?.map(({ agent }) => agent).toSorted()).toEqual(["iad-1", "iad-2"]);
+  const refused = await rollBack();
+  expect(refused.status).toBe(6);
+  expect(refused.stderr).toMatch(/2 of 3 running agents of iad cannot restore[^]*iad-2: .*misspelt/);
+  expect(await fleet.client("iad-3").call(API.getPendingRestore)).toMatchObject({ pending: null });
+  repairConfig();
+  await repairStore();
+});
+
+test("--force starts the restore, and the command names the agents that cannot follow", async () => {
+  const repairs = [await loseStore(fleet.host("iad-1")), await loseStore(fleet.host("iad-2"))];
+  const { status, stdout, stderr } = await rollBack("--force");
+  expect(status, stderr).toBe(4);
+  expect(stdout).toMatch(/iad-1 +not back/);
+  expect(stdout).toMatch(/iad-3 +begun anew/);
+  expect(stderr).toMatch(/not back:[^]*iad-1 .*missing\.json/);
+  for (const repair of repairs) await repair();
+  expect((await rollBack()).stdout).toContain("This run has reverted nothing");
+});
+
+test("a host that dies in its turn is named, and repeating the command reverts nothing", async () => {
+  const [first, last] = [await workerInTurn(fleet, 0), await workerInTurn(fleet, 2)];
+  const generation = (await generationAt(last)) + 1;
+  const rollingBack = rollBack("-o", "json");
+  await first.ended();
+  await first.kill();
+  const { status, stdout, stderr } = await rollingBack;
+  expect(status, stderr).toBe(4);
+  expect(stderr).toContain(`${first.name} does not respond`);
+  const result = JSON.parse(stdout) as RestoredCluster;
+  expect(result).toMatchObject({ generation, routersBehind: [], moves: { open: [], unread: [] } });
+  expect(result.agents.filter(({ state }) => state !== "begun anew")).toMatchObject([
+    { agent: first.name, state: "not back" },
+  ]);
+
+  await first.start();
+  const repeated = await rollBack();
+  expect(repeated.status, repeated.stderr).toBe(0);
+  expect(await generationAt(last)).toBe(generation);
+});
+
+test("agents of the last release are no reason to refuse", needsRelease(LAST_RELEASE), async () => {
+  const old = [fleet.host("iad-1"), fleet.host("iad-2")];
+  for (const host of old) await host.downgrade(buildRelease(LAST_RELEASE));
+  const repair = await loseStore(fleet.host("iad-1"));
+  const { stdout, stderr } = await rollBack("--dry-run");
+  expect(stderr).toMatch(/warning: iad-1 may be unable to restore: .*missing\.json/);
+  expect(stderr + stdout).not.toMatch(/too old|iad-2|--force/);
+  await repair();
+  const rolledBack = await rollBack();
+  expect(rolledBack.status, rolledBack.stderr).toBe(0);
+});

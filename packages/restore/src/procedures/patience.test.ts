@@ -1,0 +1,51 @@
+/** A restore command gives up on a dead host soon, but not on one that is merely slow. */
+import { expect, test } from "vitest";
+import { type Condition, Patience } from "./patience.js";
+
+const SMALL = { bytes: 0, storedBytes: 0 };
+const LARGE = { bytes: 1e9, storedBytes: 2e8 };
+
+/** Each agent's conditions by the second at which they begin. Returns the second at which the command stops waiting. */
+function secondsWaited(agents: readonly Record<number, Condition>[], size = SMALL): number {
+  const patience = new Patience(size, 0);
+  for (let second = 0; ; second++) {
+    for (const [index, { [second]: condition }] of agents.entries())
+      if (condition !== undefined) patience.observe(String(index), condition, second * 1000);
+    if (patience.isOver(second * 1000)) return second;
+  }
+}
+
+const HEALTHY = { 0: "progressing", 31: "silent", 34: "progressing", 45: "ready" } as const;
+
+test("a host that dies in its turn adds nothing to the time that its peers have waited", () => {
+  expect(secondsWaited([{ 0: "progressing", 1: "silent" }, HEALTHY])).toBe(45);
+});
+
+test("the last host gets thirty seconds, and twice the time of the slowest restart", () => {
+  expect(secondsWaited([{ 0: "progressing", 40: "silent" }, HEALTHY])).toBe(76);
+  const slow = [
+    { 0: "silent", 60: "ready" },
+    { 0: "silent", 140: "ready" },
+  ] as const;
+  expect(secondsWaited(slow)).toBe(140);
+});
+
+test("a large checkpoint extends the wait for a silent host", () => {
+  expect(secondsWaited([{ 0: "silent" }, { 0: "ready" }], LARGE)).toBe(330);
+});
+
+test("while no agent is ready, a silent one gets the full time", () => {
+  expect(secondsWaited([{ 0: "silent" }])).toBe(481);
+  expect(secondsWaited([{ 0: "silent" }, { 0: "stuck" }])).toBe(481);
+});
+
+test("an agent that cannot switch is awaited only while others make progress", () => {
+  expect(secondsWaited([{ 0: "stuck" }, { 0: "failing" }, HEALTHY])).toBe(45);
+  expect(secondsWaited([{ 0: "stuck" }, { 0: "stuck" }])).toBe(10);
+  expect(secondsWaited([{ 0: "stuck", 5: "progressing", 90: "ready" }])).toBe(90);
+});
+
+test("a short outage of the store does not fail the command", () => {
+  expect(secondsWaited([{ 0: "failing", 100: "progressing", 110: "ready" }])).toBe(110);
+  expect(secondsWaited([{ 0: "failing" }])).toBe(120);
+});

@@ -1,12 +1,13 @@
-/** What a starting agent does with its leases and their rows after an operator's rollback. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+/** What a starting agent does with its leases, their rows and its late writes after an operator's rollback. */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
 import { type Manifest, MemoryObjectStore, openGeneration, takeCheckpoint } from "@patina/checkpoint";
-import { queryImage, ReplicatedDatabase, takeImage } from "@patina/database";
+import { queryImage, ReplicatedDatabase, type SalvagedRow, takeImage } from "@patina/database";
 import { newDbId } from "@patina/system";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { markLeftBehind } from "./restoring/left-behind-marker.js";
 import { prepareDataDir } from "./restoring/prepare-data-dir.js";
 import { timestampFloorOf } from "./restoring/restore-chains.js";
 import type { StartOptions } from "./restoring/start-options.js";
@@ -221,3 +222,71 @@ test.each(["repaired", "dismissed"])(
     expect(finding()).toBeUndefined();
   },
 );
+
+describe("rows that the agent acknowledged after the commit", () => {
+  const MINUTE = 60_000;
+  const files = (): SalvageFiles => new SalvageFiles(dirOf(1), "iad", () => undefined);
+  async function lateIds(): Promise<unknown[]> {
+    const late = (await files().list()).find((file) => file.after_rollback !== undefined);
+    const lines = late === undefined ? [] : readFileSync(late.path, "utf8").trim().split("\n");
+    return lines.map((line) => (JSON.parse(line) as SalvagedRow).values["id"]);
+  }
+  /** Writes a row after this time, by a clock that is `aheadMs` ahead of the store's. */
+  function writeAfter(ms: number, id: string, aheadMs = 0): void {
+    nowMs += ms + aheadMs;
+    write(1, machine(id));
+    nowMs -= aheadMs;
+  }
+  beforeEach(() => writeFileSync(join(dirOf(1), "node.json"), JSON.stringify({ nodeId: nodeOf(1), boot: 1 })));
+
+  test("are a problem if it was left behind, except for the leased rows that are kept", async () => {
+    await rollBack(true);
+    markLeftBehind(dirOf(1));
+    write(1, machine("plain"), machine("w1/blog/after"), without(machine("w1/blog/changed")));
+    await start(1);
+    expect(await lateIds()).toEqual(["plain"]);
+    expect(files().fault).toContain("salvage.late.ndjson");
+    expect(files().reminder).toContain("--rollback 2");
+  });
+
+  test("are a problem if it kept writing, counted from the first restore that it missed", async () => {
+    await rollBack(false);
+    writeAfter(0, "soon");
+    writeAfter(3 * MINUTE, "later");
+    await rollBack(false, 3);
+    await start(1);
+    expect(await lateIds()).toEqual(["soon", "later"]);
+  });
+
+  test("are the only saved rows if nothing else was reverted", async () => {
+    checkpoint = await checkpointOf(1);
+    await rollBack(false);
+    writeAfter(3 * MINUTE, "later");
+    await start(1);
+    expect(await files().list()).toMatchObject([{ rollback: null, after_rollback: 2 }]);
+  });
+
+  test.each([0, 10 * MINUTE])("are ordinary if it soon heard, with a clock %i ms ahead", async (aheadMs) => {
+    await rollBack(false);
+    writeAfter(30_000, "busy", aheadMs);
+    nowMs += 60 * MINUTE; // The host died in its turn.
+    await start(1, { wallMs: () => nowMs + aheadMs });
+    expect(files().fault).toBeUndefined();
+  });
+
+  test("are ordinary if an outage of the store delayed the commit", async () => {
+    const record = { generation: 2, parent: 1, reason: "test", by: "test", atMs: nowMs, floor: "0" };
+    writeAfter(4 * MINUTE, "busy");
+    await openGeneration(objects, "iad", { ...record, manifestId: checkpoint.id });
+    await start(1);
+    expect(files().fault).toBeUndefined();
+  });
+
+  test("are not inferred from the timestamps of a clock that was wrong", async () => {
+    writeAfter(0, "misdated", 60 * MINUTE);
+    await rollBack(false);
+    nowMs += 5 * MINUTE;
+    await start(1);
+    expect(files().fault).toBeUndefined();
+  });
+});

@@ -44,7 +44,7 @@ export type { CheckpointNote } from "./tables/checkpoint-notes.js";
 export { type Delta, takeDelta } from "./files/delta.js";
 export type { ImageFacts } from "./files/image-facts.js";
 export { convertToImage, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
-export { countRowsSinceCheckpoint, salvage, type SalvagedRow } from "./files/salvage.js";
+export { countRowsSinceCheckpoint, salvage, type SalvagedRow, type SalvageOptions } from "./files/salvage.js";
 export { generationIn } from "./files/identity.js";
 export { type FleetRecord, readFleetRecord, writeFleetRecord } from "./files/fleet-record.js";
 export { defaultDatabaseLimits } from "./sqlite/limits.js";

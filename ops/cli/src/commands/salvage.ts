@@ -6,7 +6,7 @@
  */
 import { statSync } from "node:fs";
 import { salvageId } from "@patina/backup";
-import { AppError, EXIT, messageOf } from "@patina/base";
+import { AppError, EXIT, messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, findAgent, type Fleet } from "@patina/operator";
 import {
@@ -149,7 +149,14 @@ async function replay(
 
 async function dismiss(flags: RegionFlags): Promise<void> {
   const fleet = await loadFleet(flags);
-  const files = await selectedFiles(fleet, flags);
+  const selected = await selectedFiles(fleet, flags);
+  // Dismissing a rollback's rows must not hide the writes that nobody meant to lose.
+  const kept = flags.rollback === undefined ? [] : selected.filter(({ rollback }) => rollback === null);
+  const files = selected.filter((file) => !kept.includes(file));
+  for (const { agent, path } of kept)
+    note(
+      `Not dismissed: ${agent.name} acknowledged the rows in ${printable(path)} after the rollback. Review them with \`patina salvage replay --region ${flags.region} --dry-run\`, and then replay or dismiss them without --rollback.`,
+    );
   const event = new CommandAuditEvent(fleet, flags.region, "dismiss", counted(files.length, "salvage file"));
   if (files.length > 0) await event.begin("Run the command again to dismiss the remaining files.");
   await event.runAndRecordOutcome(async () => {
@@ -188,7 +195,8 @@ async function sourcesOf(
 
 /**
  * Returns the agents' files that the flags select. A rollback's files are included only if `--rollback` names it,
- * because they hold the bad rows that the rollback was meant to remove.
+ * because they hold the bad rows that the rollback was meant to remove. The rows that an agent acknowledged after a
+ * rollback are included with and without the flag.
  */
 async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFlags): Promise<HeldFile[]> {
   const clusterAgents = agentsOfCluster(fleet, region);
@@ -200,18 +208,22 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
   const { files, silent: unreachableWarnings } = await listAgentSalvageFiles(agents);
   for (const warning of unreachableWarnings) note(warning);
   if (unreachableWarnings.length > 0) process.exitCode = EXIT.unreachable;
-  noteUnmatchedRollbacks(new Set(files.flatMap((file) => file.rollback ?? [])), rollback ?? []);
+  noteUnmatchedRollbacks(files, rollback ?? []);
   if (rollback === undefined) return files.filter((file) => file.rollback === null);
-  return files.filter((file) => file.rollback !== null && rollback.includes(file.rollback));
+  return files.filter((file) => rollback.some((generation) => isOfRollback(file, generation)));
 }
 
-function noteUnmatchedRollbacks(available: ReadonlySet<number>, requested: readonly number[]): void {
-  for (const generation of available) {
+function isOfRollback(file: HeldFile, generation: number): boolean {
+  return (file.rollback ?? file.after_rollback) === generation;
+}
+
+function noteUnmatchedRollbacks(files: readonly HeldFile[], requested: readonly number[]): void {
+  for (const generation of new Set(files.flatMap(({ rollback }) => rollback ?? []))) {
     if (!requested.includes(generation))
       note(`Rows that a rollback removed are left out: select them with --rollback ${generation}.`);
   }
   for (const generation of requested) {
-    if (!available.has(generation)) note(`No agent has rows for --rollback ${generation}.`);
+    if (!files.some((file) => isOfRollback(file, generation))) note(`No agent has rows for --rollback ${generation}.`);
   }
 }
 

@@ -1,14 +1,16 @@
 /** What a restore command says and does if some hosts cannot take their turn. */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { markLeftBehind } from "@patina/backup";
 import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
 import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
-import { generationAt, workerInTurn } from "../testing/restores.js";
+import { generationAt, machinesAt, workerInTurn } from "../testing/restores.js";
 import { putMachines } from "../testing/schedulers.js";
 import { checkpointOf } from "../testing/undoing.js";
+import { SOON } from "../testing/workers.js";
 
 let fleet: Fleet;
 let checkpoint: string;
@@ -77,6 +79,33 @@ test("--force starts the restore, and the command names the agents that cannot f
   expect(stderr).toMatch(/not back:[^]*iad-1 .*missing\.json/);
   for (const repair of repairs) await repair();
   expect((await rollBack()).stdout).toContain("This run has reverted nothing");
+});
+
+test("rows that a left-behind agent acknowledged outlast the dismissal of the rollback's rows", async () => {
+  const salvage = async (...args: string[]): Promise<CommandResult> =>
+    fleet.patina("salvage", ...args, "--region", "iad");
+  const isReported = async (): Promise<boolean> =>
+    (await behind.client.call(API.getReadiness)).findings?.some(({ name }) => name === "salvaged-rows") === true;
+  const behind = fleet.host("iad-3");
+  await putMachines(behind, ["bad-2"]);
+  const repair = await loseStore(behind);
+  await behind.stop();
+  const { generation } = JSON.parse((await rollBack("-o", "json")).stdout) as RestoredCluster;
+  const ofRollback = ["--rollback", String(generation)];
+  // Without its peers and its store, the agent cannot learn of the restore.
+  await fleet.cutOff([behind], fleet.peersOf(behind));
+  await behind.start();
+  await putMachines(behind, ["late-1"]);
+  markLeftBehind(behind.nodeDir);
+  await fleet.heal();
+  await repair();
+  await expect.poll(isReported, SOON).toBe(true);
+
+  expect((await salvage("dismiss", ...ofRollback)).stderr).toContain("Not dismissed: iad-3 acknowledged");
+  expect(await isReported()).toBe(true);
+  expect((await salvage("replay", ...ofRollback)).stdout).toContain("1 salvaged row, 1 of them changed");
+  expect(await machinesAt(behind)).toEqual([expect.stringContaining("late-1")]);
+  await expect.poll(isReported, SOON).toBe(false);
 });
 
 test("a host that dies in its turn is named, and repeating the command reverts nothing", async () => {

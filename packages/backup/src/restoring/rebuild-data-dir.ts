@@ -15,7 +15,6 @@ import {
   type FetchedDelta,
   type GenerationRecord,
   type Manifest,
-  manifestHoldings,
   type ObjectStore,
   type OnProgress,
   readChain,
@@ -29,10 +28,9 @@ import {
   revokedTokenIdsIn,
   revokeTokensIn,
 } from "@patina/database";
-import { GLOBAL_CLUSTER } from "@patina/operator";
-import { INDEX_TABLES } from "@patina/router";
 import { newNodeId } from "@patina/system";
 import { settleLeases } from "../salvage/leases.js";
+import { type OldData, saveRevertedRows } from "../salvage/reverted-rows.js";
 import { salvageReadable } from "../salvage/salvage-readable.js";
 import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.js";
 import type { Say, StartOptions } from "./start-options.js";
@@ -45,7 +43,7 @@ import { tipOf, type TrustedChainSearch } from "./trust.js";
  */
 export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
-export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "onRestored" | "say"> {
+export interface RebuildDataDirOptions extends OldData, Pick<StartOptions, "onRestored"> {
   readonly objects: ObjectStore;
   readonly branches: Branches;
   /** The record of an operator's restore, if any. The database gets the record's generation, not the checkpoint's. */
@@ -86,7 +84,7 @@ export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<st
       await carryOverRows(options, newDatabase);
       if (options.began !== undefined) await settleLeases(options, options.began, newDatabase);
       await keepOwnFiles(nodeDir, dirname(newDatabase));
-      if (fence !== undefined) saveRevertedRows(nodeDir, fence, say, newDatabase);
+      if (fence !== undefined) saveRevertedRows(options, fence, newDatabase);
     },
     ...(onProgress === undefined ? {} : { onProgress }),
   });
@@ -188,27 +186,6 @@ function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): void {
     if (existsSync(database)) keepDroppedRows(restoredPath, database);
   } catch (thrown) {
     say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
-  }
-}
-
-/**
- * Saves the old database's rows that the checkpoint lacks to a file, from which an operator can write them back with
- * `patina salvage replay`. An existing file is rewritten, because it may come from an interrupted restore. `restored`
- * is the path of the new database, if there is one.
- */
-export function saveRevertedRows(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
-  const database = join(nodeDir, DATABASE_FILE);
-  const path = join(nodeDir, "salvage.ndjson");
-  if (!existsSync(database)) return;
-  try {
-    // A router need not save its index of which regions run each app, because the regions publish that again.
-    const except = checkpoint.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
-    const backedUpTransactions = manifestHoldings(checkpoint);
-    const rows = salvageReadable(database, backedUpTransactions, path, { restored, except, say });
-    say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
-  } catch (thrown) {
-    // The database itself is kept, so an unreadable one must not block the recovery.
-    say("cannot save the rows that the checkpoint lacks", { reason: messageOf(thrown) });
   }
 }
 

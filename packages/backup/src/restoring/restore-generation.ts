@@ -30,13 +30,9 @@ import {
 } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { whyUnreachable } from "@patina/system";
-import {
-  OWN_FILES,
-  quarantineNameIn,
-  rebuildDataDir,
-  type RebuildDataDirOptions,
-  saveRevertedRows,
-} from "./rebuild-data-dir.js";
+import { findMissedCommit } from "../salvage/late-rows.js";
+import { type OldData, saveRevertedRows } from "../salvage/reverted-rows.js";
+import { OWN_FILES, quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.js";
 import type { StartOptions } from "./start-options.js";
 import { tipOf, TrustedChainSearch } from "./trust.js";
 
@@ -69,10 +65,14 @@ export async function replaceOldGeneration(
   // A generation that began empty has nothing to compare the old data with.
   const restorePointId = operatorRestore?.manifestId;
   const restorePoint = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
-  if ((await restoreGeneration(start, objects, current, restorePoint)) === "restored") return;
+  const replacing = {
+    ...start,
+    missedCommit: await findMissedCommit(start, objects, operatorRestore, localGeneration),
+  };
+  if ((await restoreGeneration(replacing, objects, current, restorePoint)) === "restored") return;
 
   // Had `restoreGeneration` succeeded, it would have saved the reverted rows and moved the old data. Do both here.
-  if (restorePoint !== undefined) saveRevertedRows(nodeDir, restorePoint, say);
+  if (restorePoint !== undefined) saveRevertedRows(replacing, restorePoint);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
 }
@@ -93,7 +93,7 @@ async function readRestorePoint(objects: ObjectStore, cluster: string, id?: stri
 type Outcome = "restored" | "start-empty";
 
 interface Restore {
-  readonly start: StartOptions;
+  readonly start: StartOptions & OldData;
   readonly objects: ObjectStore;
   /** Knows which checkpoints have proved to be damaged. */
   readonly search: ChainSearch;
@@ -111,7 +111,7 @@ interface Restore {
  * database's rows that `fence` lacks are saved to a file. `fence` does not affect what is restored.
  */
 async function restoreGeneration(
-  start: StartOptions,
+  start: StartOptions & OldData,
   objects: ObjectStore,
   { generation, operatorRestore }: CurrentGeneration,
   fence?: Manifest,

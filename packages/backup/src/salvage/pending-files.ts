@@ -4,6 +4,7 @@
  *
  *   NODE_DIR/state.abandoned-N.ndjson                   rows of a database that an earlier release abandoned
  *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    rows that an operator's rollback reverted
+ *   NODE_DIR.replaced-by-…-N/salvage.late.ndjson        those of them that this agent acknowledged after the commit
  *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
  *   NODE_DIR/salvage.leased.ndjson                      leased rows that did not fit the restored database
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
@@ -16,6 +17,9 @@ export interface PendingFile extends Omit<SalvageFile, "id"> {
   /** The file's size and modification time, which change if it is rewritten. */
   readonly version: string;
 }
+
+export const REVERTED_ROWS_FILE = "salvage.ndjson";
+export const LATE_ROWS_FILE = "salvage.late.ndjson";
 
 const SALVAGE_FILE = /^(salvage|state\.).*\.ndjson$/;
 const REPLACED = ".replaced-by-generation-";
@@ -48,9 +52,11 @@ function pendingIn(dir: string, generation: number | null): PendingFile[] {
     if (stats === undefined || !stats.isFile() || stats.size === 0) return [];
     const version = `${stats.size} ${stats.mtime.toISOString()}\n`;
     if (unlessUnreadable(() => readFileSync(`${path}.dismissed`, "utf8")) === version) return [];
-    // `rollback` names the rollback that discarded the rows on purpose, and is null if the loss was unintended. A
-    // rollback writes only `salvage.ndjson`. Any other file was in the directory before the rollback, and so gets null.
-    return [{ path, version, bytes: stats.size, rollback: name === "salvage.ndjson" ? generation : null }];
+    // `rollback` names the rollback that discarded the rows on purpose, and is null if the loss was unintended. Apart
+    // from the late rows, any other file was in the directory before the rollback.
+    const rollback = name === REVERTED_ROWS_FILE ? generation : null;
+    const late = name === LATE_ROWS_FILE && generation !== null && { after_rollback: generation };
+    return [{ path, version, bytes: stats.size, rollback, ...late }];
   });
 }
 

@@ -3,7 +3,8 @@
  * that a restore discarded. A file is "pending", and the agent reports it, until an operator replays or dismisses it.
  *
  * Each rollback by an operator begins a new numbered generation. If a rollback discarded the rows, the file's
- * `rollback` field has that number. The field is null for any other file, such as the rows of a rejected checkpoint.
+ * `rollback` field has that number. The field is null for any other file, such as the rows of a rejected checkpoint,
+ * or those that the agent acknowledged after the rollback's commit.
  */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -28,7 +29,7 @@ export class SalvageFiles implements SalvagePort {
   }
 
   /**
-   * The problem to report for files that do not come from a rollback. They may hold acknowledged writes that nobody
+   * The problem to report for files whose rows no rollback reverted on purpose. They may hold acknowledged writes that nobody
    * meant to lose.
    */
   get fault(): string | undefined {
@@ -50,7 +51,7 @@ export class SalvageFiles implements SalvagePort {
   }
 
   async list(): Promise<SalvageFile[]> {
-    return (await this.#pendingFilesWithIds()).map(({ id, path, bytes, rollback }) => ({ id, path, bytes, rollback }));
+    return (await this.#pendingFilesWithIds()).map(({ version: _, ...file }) => file);
   }
 
   async read(id: string): Promise<ReadableStream<Uint8Array>> {

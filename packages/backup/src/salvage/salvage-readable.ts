@@ -5,9 +5,9 @@
  */
 import { basename } from "node:path";
 import { type Holdings, messageOf } from "@patina/base";
-import { salvage } from "@patina/database";
+import { salvage, type SalvageOptions } from "@patina/database";
 
-interface Options {
+interface Options extends Pick<SalvageOptions, "only"> {
   /** The path of the new database, if there is one. Rows that it already has are not saved. */
   readonly restored: string | undefined;
   /** The tables to leave out. */

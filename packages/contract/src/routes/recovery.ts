@@ -278,7 +278,13 @@ export const recoveryRoutes = declare({
         rollback: z
           .int()
           .nullable()
-          .describe("The generation that an operator's restore started. Null if the agent restored on its own."),
+          .describe(
+            "The generation that an operator's restore started. Null if the rows were not reverted on purpose.",
+          ),
+        after_rollback: z
+          .int()
+          .optional()
+          .describe("Set if the agent acknowledged the rows after the restore that started this generation."),
       });
       return z.object({ files: z.array(file) });
     }),

@@ -17,7 +17,7 @@ import { Origins } from "../log/origins.js";
 import { decodeKey } from "../rows/row-codec.js";
 import { readTombstone } from "../rows/tombstones.js";
 import { quoteName } from "../sql/tokens.js";
-import type { Table } from "../tables/layout.js";
+import { rowsTable, type Table } from "../tables/layout.js";
 import { defaultDatabaseLimits } from "../sqlite/limits.js";
 import { purgedDeletions } from "./purged-deletions.js";
 import { extractorOf } from "./read-only-extractor.js";
@@ -37,6 +37,11 @@ export interface SalvageOptions {
   readonly restored?: string | undefined;
   /** Tables that are left out, because their rows will be written again. */
   readonly except?: readonly string[];
+  /**
+   * Selects the rows to save. `isRestored` says whether the new database has the same values under any timestamp, or
+   * lacks a deleted row.
+   */
+  readonly only?: ((row: SalvagedRow, isRestored: () => boolean) => boolean) | undefined;
   /**
    * Called for each row, transaction or table that is skipped because it cannot be read. By default, malformed data is
    * skipped, and any other error is thrown.
@@ -68,13 +73,14 @@ export function countRowsSinceCheckpoint(path: string, since: Holdings): Record<
 
 /** Writes the lost rows and deletions to `file`, closes it, and returns their number. */
 function writeLostRowsAndClose(path: string, since: Holdings, file: number, options: SalvageOptions): number {
-  const { restored, except = [], onUnreadable = throwUnlessMalformed } = options;
+  const { restored, except = [], only = () => true, onUnreadable = throwUnlessMalformed } = options;
   let restoredDb: Database | undefined;
   try {
     restoredDb = restored === undefined ? undefined : new Database(restored, { readonly: true, fileMustExist: true });
     let rows = 0;
+    const isRestored = restoredDb === undefined ? () => false : sameValuesTest(restoredDb);
     const writeLines = (candidates: readonly SalvagedRow[]): void => {
-      const lines = candidates.filter(({ table }) => !except.includes(table));
+      const lines = candidates.filter((row) => !except.includes(row.table) && only(row, () => isRestored(row)));
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
     };
@@ -96,11 +102,11 @@ function writeLostRowsAndClose(path: string, since: Holdings, file: number, opti
 function missingRowTest(db: Database): IsLost {
   // One cached query per table. It is undefined if `db` lacks the table or its key, so all rows count as missing.
   const lookups = new Map<Table, PreparedStatement | undefined>();
-  const prepare = ({ rowsTable, key }: Table): PreparedStatement | undefined => {
-    const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(rowsTable);
-    if (!key.every((name) => columns.includes(name))) return undefined;
+  const prepare = ({ rowsTable: name, key }: Table): PreparedStatement | undefined => {
+    const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(name);
+    if (!key.every((column) => columns.includes(column))) return undefined;
     const conditions = [...key.map(quoteName), "_patina_hlc"].map((column) => `${column} = ?`);
-    return db.prepare(`SELECT 1 FROM ${quoteName(rowsTable)} WHERE ${conditions.join(" AND ")}`);
+    return db.prepare(`SELECT 1 FROM ${quoteName(name)} WHERE ${conditions.join(" AND ")}`);
   };
   return (table, { key, hlc, state }) => {
     const isDeletion = state === undefined;
@@ -110,6 +116,26 @@ function missingRowTest(db: Database): IsLost {
     if (findByKeyAndTimestamp === undefined) return true;
     const keyValues = decodeKey(key, defaultDatabaseLimits.rowBytesMax);
     return findByKeyAndTimestamp.get(...keyValues, hlc) === undefined;
+  };
+}
+
+/** Returns a test for whether writing a saved row or deletion back would leave the values in `db` as they are. */
+function sameValuesTest(db: Database): (row: SalvagedRow) => boolean {
+  // One cached query per table and list of columns. It is undefined if `db` lacks any of them.
+  const lookups = new Map<string, PreparedStatement | undefined>();
+  const prepare = (table: string, names: readonly string[]): PreparedStatement | undefined => {
+    const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(rowsTable(table));
+    if (!names.every((name) => columns.includes(name))) return undefined;
+    const conditions = names.map((name) => `${quoteName(name)} IS ?`);
+    return db.prepare(`SELECT 1 FROM ${quoteName(rowsTable(table))} WHERE ${conditions.join(" AND ")}`);
+  };
+  return ({ table, values, deleted }) => {
+    const names = Object.keys(values);
+    const shape = JSON.stringify([table, names]);
+    if (!lookups.has(shape)) lookups.set(shape, prepare(table, names));
+    const parameters = Object.values(values).map((value) => (Array.isArray(value) ? Buffer.from(value) : value));
+    const isPresent = lookups.get(shape)?.get(...parameters) !== undefined;
+    return isPresent !== deleted;
   };
 }
 

@@ -39,6 +39,7 @@ export class RestoreTurns {
   /** The last measurement before the news of a restore. Undefined while the agent works as usual. */
   #frozen: Freshness | undefined;
   #leftBehindSinceMs: number | undefined;
+  #isMarked = false;
   #reportedStaleSinceMs: number | undefined;
   /** The peers that count as alive whatever gossip says, or as dead until gossip knows of them. */
   #presumed = new Map<string, Member>();
@@ -187,8 +188,7 @@ export class RestoreTurns {
   #tick(): void {
     if (this.#departing !== undefined) return;
     this.#hearsay?.tick(() => this.members());
-    const isUsual = this.#presumed.size === 0 && !this.isLeftBehind && this.#hearsay?.whyLeftBehind === undefined;
-    if (!isUsual) this.#apply();
+    if (this.#presumed.size > 0 || this.#isMarked || this.#hearsay?.wasOutOfLine === true) this.#apply();
   }
 
   /** Derives what the rest of the agent sees from the stages, and announces what has changed. */
@@ -199,8 +199,10 @@ export class RestoreTurns {
     const isLeftBehind = this.#departing?.state.isLeftBehind ?? this.#hearsay?.whyLeftBehind !== undefined;
     const isWaiting = isLeftBehind || (this.#departing !== undefined && !hasResumed);
     if (hasResumed) this.#arriving = undefined;
-    if (isLeftBehind !== this.isLeftBehind || (hasResumed && this.isAwaitingTurn))
-      this.#mark(isLeftBehind || hasResumed);
+    const isDeparting = this.#departing !== undefined;
+    this.#setMarked(
+      isLeftBehind || hasResumed || (isDeparting ? this.#isMarked : this.#hearsay?.wasOutOfLine === true),
+    );
     if (!isLeftBehind) this.#leftBehindSinceMs = undefined;
     else this.#leftBehindSinceMs ??= Math.min(monotonicMs() - INITIAL_AGE_MS, before.staleSinceMs ?? Infinity);
 
@@ -240,9 +242,11 @@ export class RestoreTurns {
   }
 
   /** Tells the start that replaces the data whether this agent has acknowledged writes that nobody meant to revert. */
-  #mark(isBehind: boolean): void {
+  #setMarked(isMarked: boolean): void {
+    if (isMarked === this.#isMarked) return;
+    this.#isMarked = isMarked;
     try {
-      (isBehind ? markLeftBehind : unmarkLeftBehind)(this.#parts.dataDir.path);
+      (isMarked ? markLeftBehind : unmarkLeftBehind)(this.#parts.dataDir.path);
     } catch (err) {
       this.#context?.log.warn({ err }, "cannot note whether this agent has missed a restore");
     }

@@ -20,7 +20,11 @@ const CHECKPOINT_OLD_MS = 600_000;
 const ABSENT: readonly string[] = ["silent-agent", "unheard-member"] satisfies FindingName[];
 const EXPECTED_DURING_TURNS: readonly string[] = [...ABSENT, "divided-cluster"];
 const MISSED_RESTORE: readonly string[] = ["blocked-restore", "left-behind"] satisfies FindingName[];
-const EXPECTED_WHILE_BEHIND: readonly string[] = ["unheard-member", "unready-agent"] satisfies FindingName[];
+const EXPECTED_WHILE_BEHIND: readonly string[] = [
+  "unheard-member",
+  "unready-agent",
+  "unreadable-store",
+] satisfies FindingName[];
 
 /** The text of each finding that applies. A finding whose fact is absent has no text, and is not reported. */
 type TextsByFinding = Partial<Record<FindingName, string | undefined>>;
@@ -41,7 +45,7 @@ export function findingsOfCluster(facts: ClusterFacts): Finding[] {
 
 /**
  * An agent that has missed a restore cannot gossip with its peers, and is not ready. Its own finding has the cause, and
- * the others would blame the network, or promise that it restarts soon.
+ * the others would blame the network, deny any effect on traffic, or promise that it restarts soon.
  */
 function explainedByMissedRestore({ agents, isSwitching }: ClusterFacts, findings: Finding[]): Finding[] {
   const behind = findings.filter(({ name }) => MISSED_RESTORE.includes(name)).map(({ subject }) => subject);

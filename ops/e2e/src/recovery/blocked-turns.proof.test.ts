@@ -1,22 +1,13 @@
 /** What agents serve, refuse and report while they cannot switch to restored data, and how they follow afterwards. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { TURN_LIMITS } from "@patina/backup";
 import { API } from "@patina/contract";
 import { type CommandResult, Fleet, type Host, outputOf, succeeds, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { generationAt, workerInTurn } from "../testing/restores.js";
+import { breakConfig, generationAt, loseStore, workerInTurn } from "../testing/restores.js";
 
 const SOON = { timeout: 60_000, interval: 250 };
 const SAMPLE_MS = 100;
-
-/** Returns the function that repairs the host. */
-function breakConfig({ config }: Host): () => void {
-  const text = readFileSync(config, "utf8");
-  writeFileSync(config, `misspelt = true\n${text}`);
-  return () => writeFileSync(config, text);
-}
 
 async function write({ client, name }: Host, app: string): Promise<unknown> {
   const id = `${app}-${name}`;
@@ -69,9 +60,7 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     const [troubled, healthy] = [await workerInTurn(fleet, turn), await workerInTurn(fleet, 2)];
     const generation = (await generationAt(healthy)) + 1;
     const checkpoint = await takeCheckpoint();
-    let repair: () => unknown = async () => troubled.restart({ "checkpoint.key_file": undefined });
-    if (finding === "blocked-restore") repair = breakConfig(troubled);
-    else await troubled.restart({ "checkpoint.key_file": join(troubled.etc, "missing.json") });
+    const repair: () => unknown = finding === "blocked-restore" ? breakConfig(troubled) : await loseStore(troubled);
     const { pid } = troubled;
     await rollBackBadData(checkpoint);
 
@@ -82,7 +71,6 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     await expect.poll(async () => endpointsAt(troubled, finding), SOON).toBe(1);
     await expect.poll(async () => endpointsAt(troubled, "bad"), SOON).toBe(0);
     const { stdout } = await fleet.patina("status");
-    console.log(stdout);
     expect(stdout).toMatch(new RegExp(`${troubled.name}[^]*${cause}`));
     expect(stdout).not.toMatch(/MTU|gossip port|permanently gone/);
     expect(troubled.pid).toBe(pid);

@@ -1,13 +1,12 @@
 /** What a restore command says and does if some hosts cannot take their turn. */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { renameSync } from "node:fs";
 import { markLeftBehind } from "@patina/backup";
 import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
 import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
-import { generationAt, machinesAt, workerInTurn } from "../testing/restores.js";
+import { breakConfig, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.js";
 import { putMachines } from "../testing/schedulers.js";
 import { checkpointOf } from "../testing/undoing.js";
 import { SOON } from "../testing/workers.js";
@@ -23,18 +22,6 @@ afterAll(async () => fleet.stop());
 
 async function rollBack(...flags: string[]): Promise<CommandResult> {
   return fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint, ...flags);
-}
-
-/** Returns the function that repairs the host. */
-function breakConfig({ config }: Host): () => void {
-  const text = readFileSync(config, "utf8");
-  writeFileSync(config, `misspelt = true\n${text}`);
-  return () => writeFileSync(config, text);
-}
-
-async function loseStore(host: Host): Promise<() => Promise<void>> {
-  await host.restart({ "checkpoint.key_file": join(host.etc, "missing.json") });
-  return async () => host.restart({ "checkpoint.key_file": undefined });
 }
 
 test("an agent reports a lack of room, and a router its missing certificate", async () => {

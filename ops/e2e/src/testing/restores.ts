@@ -1,5 +1,5 @@
 /** Judges a recovery by its rows. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { placeOf } from "@patina/backup";
@@ -68,4 +68,17 @@ export async function expectFinding({ role, client, socket }: Host, words: strin
   const asked = role === "global" ? client : new PatinaClient(`unix:${socket}`);
   const readiness = async (): Promise<string> => JSON.stringify(await asked.request("/readyz", { accept: [503] }));
   await expect.poll(readiness, { timeout: WITHIN_MS, interval: 250 }).toContain(words);
+}
+
+/** Makes the host's next start fail. Returns the function that repairs the host. */
+export function breakConfig({ config }: Host): () => void {
+  const text = readFileSync(config, "utf8");
+  writeFileSync(config, `misspelt = true\n${text}`);
+  return () => writeFileSync(config, text);
+}
+
+/** Restarts the agent without the key of its store. Returns the function that repairs the host. */
+export async function loseStore(host: Host): Promise<() => Promise<void>> {
+  await host.restart({ "checkpoint.key_file": join(host.etc, "missing.json") });
+  return async () => host.restart({ "checkpoint.key_file": undefined });
 }

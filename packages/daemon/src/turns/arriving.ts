@@ -69,8 +69,9 @@ export class Arriving {
     return this.#wasRunning && !this.#state.isLate;
   }
 
+  /** This also stops the leases' clock, which must not run before their holders can reconnect. */
   get refusesWrites(): boolean {
-    return this.#refusesWritesAtFirst && !this.#state.acceptsWrites;
+    return this.#refusesWritesAtFirst && this.#resumedMs === undefined;
   }
 
   get isUnrepaired(): boolean {

@@ -17,7 +17,7 @@ export interface Computer {
   /** Neither does anything if the computer is in that state. */
   powerOn(): void;
   powerOff(): void;
-  fillDisk(): void;
+  fillDisk(freeMegabytes: number): void;
   protectDisk(): void;
   freeDisk(): void;
 }

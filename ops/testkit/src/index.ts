@@ -16,7 +16,7 @@ export { hostNameOf } from "./loopback/names.js";
 export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.js";
 export { PROBES } from "./observer/interfaces.js";
 export { Observer, type ObserverOptions } from "./observer/observer.js";
-export { Agent } from "./processes/agent.js";
+export { Agent, type Readiness } from "./processes/agent.js";
 export { untilEqual, untilJoined, untilNamed } from "./processes/agreement.js";
 export {
   type CommandResult,
@@ -26,6 +26,7 @@ export {
   runCommand,
   runPatina,
   type Started,
+  startPatina,
   startProgram,
 } from "./processes/commands.js";
 export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaCommand, patinaIn } from "./processes/programs.js";

@@ -245,9 +245,9 @@ export class Host extends Agent {
     return this.#shared.clockAheadMs;
   }
 
-  /** Leaves no free byte on its disk. Needs the real network. */
-  fillDisk(): void {
-    this.#computer.fillDisk();
+  /** Leaves about this much space on its disk, and by default no byte. Needs the real network. */
+  fillDisk(freeMegabytes = 0): void {
+    this.#computer.fillDisk(freeMegabytes);
   }
 
   /** Makes its disk read-only. Needs the real network, and a stopped agent. */

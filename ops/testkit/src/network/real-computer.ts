@@ -73,8 +73,8 @@ export class RealComputer implements Computer {
     await this.#clock.untilSeen();
   }
 
-  fillDisk(): void {
-    this.#disk.fill();
+  fillDisk(freeMegabytes: number): void {
+    this.#disk.fill(freeMegabytes);
   }
 
   protectDisk(): void {

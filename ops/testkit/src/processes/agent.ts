@@ -18,6 +18,9 @@ export interface Readiness {
   readonly warnings?: readonly string[];
   /** True if no other member has confirmed that the agent's database is the latest. */
   readonly unconfirmed?: boolean;
+  readonly findings?: readonly { readonly name: string; readonly text: string }[];
+  /** How far the agent has got in a restore of its cluster. */
+  readonly restore?: string;
 }
 
 /** The versions that an agent holds, and the digest of its data. */

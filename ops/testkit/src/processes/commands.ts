@@ -70,12 +70,16 @@ export const QUICK_START: Environment = {
   NODE_COMPILE_CACHE: join(CHECKOUT, "node_modules/.cache/compiled"),
 };
 
+export function startPatina(args: readonly string[], env: Environment = {}, release = CHECKOUT): Started {
+  return startProgram(nodeOf(release), [patinaIn(release), ...args], { ...QUICK_START, ...env });
+}
+
 export async function runPatina(
   args: readonly string[],
   env: Environment = {},
   release = CHECKOUT,
 ): Promise<CommandResult> {
-  return runCommand(nodeOf(release), [patinaIn(release), ...args], { ...QUICK_START, ...env });
+  return startPatina(args, env, release).ended;
 }
 
 /** For an agent that is expected to refuse its start. */

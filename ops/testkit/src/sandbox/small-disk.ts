@@ -22,10 +22,12 @@ export class SmallDisk {
     this.#ballast = join(dir, "ballast");
   }
 
-  /** Uses all remaining space. The file system shrinks first, so that this takes little memory. */
-  fill(): void {
+  /** Leaves only about this much space. The file system shrinks first, so that this takes little memory. */
+  fill(freeMegabytes = 0): void {
     const { blocks, bfree, bsize } = statfsSync(this.#dir);
-    this.#resize(Math.ceil(((blocks - bfree) * bsize) / 2 ** 20) + SPARE_MEGABYTES);
+    const usedMegabytes = Math.ceil(((blocks - bfree) * bsize) / 2 ** 20);
+    if (freeMegabytes > 0) return this.#resize(usedMegabytes + freeMegabytes);
+    this.#resize(usedMegabytes + SPARE_MEGABYTES);
     const file = openSync(this.#ballast, "w");
     for (let bytes = PIECE.length; bytes >= SMALLEST_BYTES;) {
       try {

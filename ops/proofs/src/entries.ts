@@ -22,7 +22,7 @@ const MINUTES_MAX: Readonly<Record<Tier, number>> = { quick: 10, slow: 20, proof
 export const LONG_PROOFS: Readonly<Record<string, { readonly minutes?: number; readonly parts?: number }>> = {
   "ops/e2e/src/scale/an-hour.proof.test.ts": { minutes: 60 },
   "ops/e2e/src/scale/large-region.proof.test.ts": { parts: 2, minutes: 10 },
-  "ops/scenarios/src/rollback/rollback.proof.test.ts": { parts: 3 },
+  "ops/scenarios/src/rollback/rollback.proof.test.ts": { parts: 10 },
   "ops/e2e/src/setup/first-steps.proof.test.ts": { parts: 2 },
   "ops/scenarios/src/single-faults/first-steps.proof.test.ts": { parts: 2 },
   "ops/scenarios/src/single-faults/table.proof.test.ts": { parts: 4 },

@@ -3,7 +3,7 @@
  * hides a wrong list. Most kinds exist on every worker, because the order of the agents' turns is not known.
  */
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
@@ -30,17 +30,23 @@ export interface App {
 export class Apps {
   readonly #fleet: Fleet;
   readonly #workers: readonly Host[];
-  readonly #last: Host;
+  /** Runs the apps that exist only once. */
+  readonly #home: Host;
   readonly #token: string;
   readonly #poisonsLeased: boolean;
   readonly #apps = new Map<string, App>();
   readonly #schedulers = new Map<string, Service>();
+  /** The machines that run in this process, with the workers that they belong to. */
+  readonly #servers = new Map<Server, Host>();
 
-  /** `token` lets the schedulers write. */
-  constructor(fleet: Fleet, token: string, poisonsLeased: boolean) {
+  /** `token` lets the schedulers write. The bad data avoids the `troubled` worker, whose death would hide it. */
+  constructor(fleet: Fleet, token: string, poisonsLeased: boolean, troubled?: Host) {
     this.#fleet = fleet;
     this.#workers = fleet.hosts(NEAR);
-    this.#last = must(this.#workers.at(-1), "a worker");
+    this.#home = must(
+      this.#workers.findLast((it) => it !== troubled),
+      "a worker",
+    );
     this.#token = token;
     this.#poisonsLeased = poisonsLeased;
   }
@@ -71,10 +77,10 @@ export class Apps {
       ...this.#workers.map(async (worker) => this.#schedule(`replaced-${worker.name}`, worker)),
       ...UNLEASED_APPS.map(async (name) => this.#insert(name)),
       // Without --keep-leased, nobody would delete the rows of a scheduler that has left.
-      this.#schedule(this.#poisonsLeased ? "bad-scheduled" : "retired", this.#last),
+      this.#schedule(this.#poisonsLeased ? "bad-scheduled" : "retired", this.#home),
     ]);
     if (!this.#poisonsLeased) return;
-    const { client, name } = this.#last;
+    const { client, name } = this.#home;
     const renew = async (): Promise<unknown> =>
       client.request(`/v1/registrars/${PASSIVE_LEASE}`, { method: "PUT", body: {} });
     await renew();
@@ -86,7 +92,7 @@ export class Apps {
     const named = (start: string): App[] => this.all.filter(({ name }) => name.startsWith(start));
     await Promise.all([
       ...this.#workers.map(async (worker) => this.#register(`added-${worker.name}`, worker)),
-      this.#schedule("launched", this.#last),
+      this.#schedule("launched", this.#home),
       ...named("removed").map(async (app) => this.#deregister(app)),
       ...named("replaced").map(async (app) => this.#replaceMachines(app)),
       ...named("retired").map(async (app) => this.#retire(app)),
@@ -94,23 +100,33 @@ export class Apps {
     ]);
   }
 
+  /** Closes the machines that this process runs for a worker that has died. */
+  closeMachinesOf(dead: Host): void {
+    for (const [server, worker] of this.#servers) if (worker === dead) server.close().closeAllConnections();
+  }
+
   /** Starts a machine in this process, and returns its port. */
-  async #listen(): Promise<number> {
+  async #listen(worker: Host): Promise<number> {
     const server = createServer((_, response) => response.writeHead(200, { connection: "close" }).end());
     await once(server.listen(0, this.#fleet.operatorIp).unref(), "listening");
+    this.#servers.set(server, worker);
     return (server.address() as AddressInfo).port;
   }
 
   async #insert(name: string, prefix = ""): Promise<void> {
-    const worker = this.#last;
-    const address = `${this.#fleet.operatorIp}:${await this.#listen()}`;
+    const worker = this.#home;
+    const address = `${this.#fleet.operatorIp}:${await this.#listen(worker)}`;
     const body = [{ id: prefix + name, app: name, worker: worker.name, state: "started", address }];
     await worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
     await this.#untilStarted(name, worker, 1);
   }
 
   async #register(name: string, worker: Host): Promise<void> {
-    worker.registrar.add(name, { address: this.#fleet.operatorIp, port: await this.#listen(), check: { http: "/" } });
+    worker.registrar.add(name, {
+      address: this.#fleet.operatorIp,
+      port: await this.#listen(worker),
+      check: { http: "/" },
+    });
     await this.#untilStarted(name, worker, 1);
   }
 

@@ -2,7 +2,7 @@
 import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "@patina/base";
+import { asAppError, messageOf } from "@patina/base";
 import { type CommandLine, DNS_DOMAIN, type Environment, type Host, Service } from "@patina/testkit";
 import { NEAR, OTHER } from "../single-faults/cases.js";
 import { guideConfigOf, portOf, withResolvers } from "../single-faults/haproxy.js";
@@ -10,7 +10,8 @@ import { ask } from "../single-faults/host/ask.js";
 import { APP, sharedMs } from "../single-faults/host/order.js";
 import type { Stage } from "../single-faults/stage.js";
 import type { App } from "./apps.js";
-import { type Attempt, type Outcome, outcomeOfLookup, type Series } from "./judge.js";
+import type { Attempt, Outcome, Series } from "./attempts.js";
+import { outcomeOfLookup, UNLEASED_APPS } from "./judge.js";
 
 const ATTEMPT_EVERY_MS = { request: 600, lookup: 1000, write: 600 } as const;
 const WRITE_WITHIN_MS = 5000;
@@ -61,6 +62,15 @@ export class Clients {
     }
     for (const worker of fleet.hosts(NEAR))
       this.#repeat({ kind: "write", app: WRITTEN_APP, client: worker.name }, async (sentMs) => write(worker, sentMs));
+  }
+
+  /** Asks only this agent, so that no second name server hides its failures. */
+  addLookupsAt(agent: Host, apps: readonly App[]): void {
+    for (const { name, ports } of apps.filter((it) => UNLEASED_APPS.includes(it.name))) {
+      this.#repeat({ kind: "lookup", app: name, client: `DNS client of ${agent.name}` }, async () =>
+        outcomeOfLookup(await lookUp(name, [agent]), ports),
+      );
+    }
   }
 
   /** Waits for the open attempts, so that a hanging one counts too. */
@@ -153,6 +163,8 @@ async function lookUp(app: string, servers: readonly Host[]): Promise<{ ports: n
 
 async function write(worker: Host, sentMs: number): Promise<Outcome> {
   const body = [{ id: writtenId(worker.name, sentMs), app: WRITTEN_APP, worker: worker.name }];
-  await worker.client.request("/v1/tables/machines/rows", { method: "PUT", body, timeoutMs: WRITE_WITHIN_MS });
-  return {};
+  return worker.client.request("/v1/tables/machines/rows", { method: "PUT", body, timeoutMs: WRITE_WITHIN_MS }).then(
+    () => ({}),
+    (thrown: unknown) => ({ flaw: "failed", detail: asAppError(thrown).code }),
+  );
 }

@@ -4,13 +4,17 @@ import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
 import { buildRelease, LAST_RELEASE, needsRealNetwork, needsRelease, runInSandbox } from "@patina/testkit";
 import type { RollbackOrder } from "./play.js";
+import { POSITIONS, TROUBLE_NAMES, type TroubleOrder } from "./troubles.js";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
-const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [--poison-leased] [--release last] [--keep]
+const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [--poison-leased]
+                                     [--trouble NAME [--position NAME]] [--release last] [--keep]
 
   --fleet           three-hosts (the default) or two-regions, which First steps sets up
   --rows            adds this many machines to the region before the checkpoint (default: 1000)
   --poison-leased   also writes bad data into leased rows, and rolls back without --keep-leased
+  --trouble         full-disk, old-secret or dead-host for one worker, or full-disks for all three
+  --position        the troubled worker's place in the line: first (the default), second or last
   --release last    runs the last release, and does not judge the figures
   --keep            keeps the hosts' configurations and logs
 `;
@@ -18,6 +22,8 @@ const OPTIONS = {
   fleet: { type: "string", default: "three-hosts" },
   rows: { type: "string", default: "1000" },
   "poison-leased": { type: "boolean", default: false },
+  trouble: { type: "string" },
+  position: { type: "string" },
   release: { type: "string", default: "current" },
   keep: { type: "boolean", default: false },
   help: { type: "boolean", short: "h", default: false },
@@ -56,5 +62,19 @@ function parseOrder(args: readonly string[]): { order: RollbackOrder; help: bool
   if (fleet !== "three-hosts" && fleet !== "two-regions") throw new Error(`First steps has no fleet ${fleet}`);
   if (release !== "current" && release !== "last") throw new Error(`there is no release ${release}`);
   if (!/^\d+$/.test(rows)) throw new Error(`--rows needs a whole number, but got ${rows}`);
-  return { order: { fleet, release, rows: Number(rows), poisonsLeased: values["poison-leased"] }, help, keep };
+  const order = { fleet, release, rows: Number(rows), poisonsLeased: values["poison-leased"] } as const;
+  if (values.trouble === undefined) {
+    if (values.position !== undefined) throw new Error("--position needs --trouble");
+    return { order, help, keep };
+  }
+  if (order.poisonsLeased) throw new Error("--trouble cannot be combined with --poison-leased");
+  return { order: { ...order, trouble: parseTrouble(values.trouble, values.position) }, help, keep };
+}
+
+function parseTrouble(trouble: string, place = "first"): TroubleOrder {
+  const name = TROUBLE_NAMES.find((it) => it === trouble);
+  const position = POSITIONS.find((it) => it === place);
+  if (name === undefined) throw new Error(`there is no trouble ${trouble}`);
+  if (position === undefined) throw new Error(`the line has no position ${place}`);
+  return { name, position };
 }

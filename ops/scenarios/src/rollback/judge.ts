@@ -1,5 +1,14 @@
 /** Turns what the clients saw during a rollback into its figures and its verdict. */
 import type { Span } from "../single-faults/judge.js";
+import { type Attempt, type Flaw, FLAWS, type Outcome, PICK_UP_MS, seconds, type Series } from "./attempts.js";
+import {
+  figuresOfTrouble,
+  isExcused,
+  isFutile,
+  isLastingByDesign,
+  problemsOfTrouble,
+  type Trouble,
+} from "./trouble-judge.js";
 
 /** The bad data sends traffic to this port, on which nothing listens. */
 export const BAD_PORT = 9;
@@ -7,37 +16,8 @@ export const BAD_PORT = 9;
 export const QUIET_MS = 10_000;
 /** A client that sends nothing for longer may have missed an outage. A writer can wait five seconds for a response. */
 const IDLE_MAX_MS = 8000;
-/** How long a proxy may take to use a repaired row. */
-const PICK_UP_MS = 5000;
+const NAME_COLUMNS = 52;
 export const UNLEASED_APPS: readonly string[] = ["steady", "bad-unleased"];
-
-const FLAWS = {
-  failed: "failed",
-  distant: "went to another region",
-  absent: "called a running app absent",
-  dead: "listed a dead machine",
-  partial: "left out a running machine",
-  bad: "returned the bad data",
-} as const;
-type Flaw = keyof typeof FLAWS;
-
-export interface Outcome {
-  readonly flaw?: Flaw;
-  readonly detail?: string;
-}
-
-export interface Attempt extends Outcome {
-  readonly sentMs: number;
-  readonly endedMs: number;
-}
-
-/** The attempts of one client for one app. */
-export interface Series {
-  readonly kind: "request" | "lookup" | "write";
-  readonly app: string;
-  readonly client: string;
-  readonly attempts: readonly Attempt[];
-}
 
 /** It begins with the rollback's command. */
 export interface Run extends Span {
@@ -47,6 +27,7 @@ export interface Run extends Span {
   readonly series: readonly Series[];
   /** What went wrong besides the attempts, such as a scheduler that exited. */
   readonly faults: readonly string[];
+  readonly trouble?: Trouble;
 }
 
 /** The attempts of one series that have the same flaw. */
@@ -90,11 +71,7 @@ function lengthOf({ fromMs, toMs }: Span): number {
   return toMs - fromMs;
 }
 
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
-}
-
-function findingsOf(run: Run): Finding[] {
+function findingsOf(run: Pick<Run, "series">): Finding[] {
   return run.series.flatMap((series) =>
     [...new Set(series.attempts.flatMap(({ flaw }) => flaw ?? []))].map((flaw) => {
       const attempts = series.attempts.filter((it) => it.flaw === flaw);
@@ -126,6 +103,20 @@ function isExpected(finding: Finding, run: Run): boolean {
   return isReverted && flaw !== "absent" && toMs <= run.commandEndedMs + PICK_UP_MS;
 }
 
+function unexpectedOf(run: Run): Finding[] {
+  const { trouble } = run;
+  if (trouble === undefined) return findingsOf(run).filter((it) => !isExpected(it, run));
+  return findingsOf({ series: without(run.series, (it, attempt) => isExcused(it, attempt, trouble)) });
+}
+
+function without(series: readonly Series[], isLeftOut: (series: Series, attempt: Attempt) => boolean): Series[] {
+  return series.map((it) => ({ ...it, attempts: it.attempts.filter((attempt) => !isLeftOut(it, attempt)) }));
+}
+
+function faultsOf({ faults, trouble, series }: Run): string[] {
+  return [...faults, ...(trouble === undefined ? [] : problemsOfTrouble(trouble, series))];
+}
+
 /** Why the run proves nothing. That counts for every release. */
 function doubtsOf(run: Run): string[] {
   const idle = run.series.flatMap(({ app, client, attempts }) => {
@@ -143,15 +134,17 @@ function doubtsOf(run: Run): string[] {
 /** Empty if the run has passed. */
 export function problemsOf(run: Run): string[] {
   if (run.rule === "last-release") return doubtsOf(run);
-  const unexpected = findingsOf(run).filter((it) => !isExpected(it, run));
-  return [...doubtsOf(run), ...run.faults, ...unexpected.map((it) => describe(it, run))];
+  return [...doubtsOf(run), ...faultsOf(run), ...unexpectedOf(run).map((it) => describe(it, run))];
 }
 
 /** The findings that do not fail the run, and then the figures. */
 export function reportOf(run: Run): string[] {
-  const findings = findingsOf(run);
+  const { trouble } = run;
+  const series = without(run.series, (it, attempt) => trouble !== undefined && isFutile(it, attempt, trouble));
+  const findings = findingsOf({ series });
+  const curable = findings.filter((it) => trouble === undefined || !isLastingByDesign(it, trouble));
   const share = (kind: Series["kind"], flaw: Flaw, client = ""): string => {
-    const chosen = run.series.filter((it) => it.kind === kind && it.client.startsWith(client));
+    const chosen = series.filter((it) => it.kind === kind && it.client.startsWith(client));
     const attempts = chosen.flatMap((it) => it.attempts);
     return `${attempts.filter((it) => it.flaw === flaw).length} of ${attempts.length}`;
   };
@@ -160,7 +153,10 @@ export function reportOf(run: Run): string[] {
       ? "never"
       : seconds(Math.max(0, ...chosen.map(({ toMs }) => toMs - run.fromMs)));
   const writers = run.series.filter(({ kind }) => kind === "write");
+  const healthy = writers.filter(({ client }) => trouble?.hosts.includes(client) !== true);
+  const healthyPauseMs = Math.max(...healthy.map((it) => lengthOf(pauseOf([it], run))));
   const lookups = run.series.filter(({ kind }) => kind === "lookup").flatMap(({ attempts }) => attempts);
+  const wasStopped = trouble !== undefined && trouble.command.status === undefined;
   const figures: (readonly [string, string])[] = [
     ...["HAProxy", "example proxy", "plain DNS client"].map(
       (it) => [`Failed requests, ${it}`, share("request", "failed", it)] as const,
@@ -171,12 +167,16 @@ export function reportOf(run: Run): string[] {
     ["Slowest lookup", seconds(lookups.reduce((ms, it) => Math.max(ms, it.endedMs - it.sentMs), 0))],
     ...writers.map((it) => [`Time without writes at ${it.client}`, seconds(lengthOf(pauseOf([it], run)))] as const),
     ["Time without writes at any agent", seconds(lengthOf(pauseOf(writers, run)))],
+    ...(trouble === undefined || healthy.length === 0
+      ? []
+      : [["Time without writes at the healthy workers", seconds(healthyPauseMs)] as const]),
     ["Time until the bad data is no longer served", endOf(findings.filter(({ flaw }) => flaw === "bad"))],
-    ["Time until every client is right", endOf(findings)],
-    ["Duration of the command", seconds(run.commandEndedMs - run.fromMs)],
+    ["Time until every client is right", endOf(curable)],
+    ...(trouble === undefined ? [] : figuresOfTrouble(trouble, writers, run.fromMs)),
+    ["Duration of the command", `${seconds(run.commandEndedMs - run.fromMs)}${wasStopped ? ", and then stopped" : ""}`],
     ["Duration of the measurement", seconds(lengthOf(run))],
   ];
   const problems = problemsOf(run);
-  const notes = [...findings.map((it) => describe(it, run)), ...run.faults].filter((it) => !problems.includes(it));
-  return [...notes.sort(), "", ...figures.map(([name, value]) => `${name.padEnd(46)}${value}`)];
+  const notes = [...findings.map((it) => describe(it, run)), ...faultsOf(run)].filter((it) => !problems.includes(it));
+  return [...notes.sort(), "", ...figures.map(([name, value]) => `${name.padEnd(NAME_COLUMNS)}${value}`)];
 }

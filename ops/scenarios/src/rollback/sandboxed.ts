@@ -5,8 +5,10 @@ import { problemsOf, reportOf } from "./judge.js";
 import { playRollback, type RollbackOrder } from "./play.js";
 
 const order = JSON.parse(process.argv[2] ?? "") as RollbackOrder;
+const trouble = order.trouble === undefined ? "" : ` with the trouble ${order.trouble.name}`;
+const title = `a rollback of ${order.rows} rows on ${order.fleet}${trouble}, ${order.release} release`;
 
-await playInSandbox(`a rollback of ${order.rows} rows on ${order.fleet}, ${order.release} release`, async (under) => {
+await playInSandbox(title, async (under) => {
   const { say } = new Report();
   const run = await playRollback(order, under, say);
   const problems = problemsOf(run);

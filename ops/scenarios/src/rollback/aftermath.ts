@@ -1,0 +1,109 @@
+/** Repairs any trouble after the measurement, and checks what the rollback has left in the replicas. */
+import { readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { messageOf } from "@patina/base";
+import { type Fleet, type Host, until } from "@patina/testkit";
+import { NEAR } from "../single-faults/cases.js";
+import { sharedMs } from "../single-faults/host/order.js";
+import type { Stage } from "../single-faults/stage.js";
+import { AgentWatch } from "./agent-watch.js";
+import type { Attempt, Series } from "./attempts.js";
+import { type Clients, WRITTEN_APP, writtenId } from "./clients.js";
+import { BAD_PORT, pauseOf, type Run } from "./judge.js";
+import { problemsOfRestarts } from "./trouble-judge.js";
+import type { TroubledRegion } from "./troubles.js";
+
+/** Covers an agent's pause between two attempts, and the turns of a whole line. */
+const FOLLOW_WITHIN_MS = 180_000;
+
+interface Played {
+  readonly run: Run;
+  readonly clients: Clients;
+  readonly rows: number;
+  readonly region: TroubledRegion | undefined;
+}
+
+export async function faultsAfter(stage: Stage, { run, clients, rows, region }: Played): Promise<string[]> {
+  const { fleet, traffic, appHosts } = stage;
+  const troubled = region?.troubled ?? [];
+  const deploying = appHosts.filter((host) => !troubled.includes(host));
+  const stuck = deploying.filter(({ name }) => (traffic.replacedMs.get(name) ?? 0) < run.commandEndedMs);
+  const faults = stuck.map(({ name }) => `the deploy of ${name} has not resumed`);
+  try {
+    if (region !== undefined) faults.push(...(await repair(stage, region)));
+  } catch (thrown) {
+    return [...faults, `the repair has failed: ${messageOf(thrown)}`];
+  }
+  for (const { name, cluster, failures } of fleet.hosts()) {
+    if (failures.length > (cluster === NEAR ? 1 : 0))
+      faults.push(`${name} has exited ${failures.length} times, last with: ${failures.at(-1)}`);
+  }
+  const verified = await fleet.patina("verify", "--all", "--within", "60");
+  if (verified.status !== 0) faults.push(`patina verify fails:\n${verified.stdout}${verified.stderr}`);
+  const left = await count(fleet.host(`${NEAR}-1`), "app GLOB 'filler-*'");
+  if (left !== rows) faults.push(`${left} of the checkpoint's ${rows} rows are left`);
+  return [...faults, ...(await lostWrites(stage, run, clients))];
+}
+
+async function count({ client }: Host, condition: string): Promise<number> {
+  return Number((await client.query(`SELECT count(*) FROM machines WHERE ${condition}`)).rows[0]?.[0]);
+}
+
+/** Throws unless every worker follows the restore. */
+async function repair({ say }: Stage, region: TroubledRegion): Promise<string[]> {
+  const fromMs = sharedMs();
+  // Agents that have exited before the repair are already counted as a fault, and cannot line up.
+  const isLinedUp = region.healthy.length === 0 && region.line.every(({ failures }) => failures.length === 0);
+  const watch = new AgentWatch(isLinedUp ? region.line : [], false);
+  try {
+    await region.repair();
+    for (const host of region.line)
+      await until(`${host.name} follows the restore`, async () => hasFollowed(host), FOLLOW_WITHIN_MS);
+  } finally {
+    await watch.stop();
+  }
+  say(`every worker has the restored data, ${Math.round((sharedMs() - fromMs) / 1000)} s after the repair`);
+  return problemsOfRestarts(watch.samples);
+}
+
+async function hasFollowed(host: Host): Promise<boolean> {
+  const { ready, restore } = await host.readiness();
+  if (!ready || restore !== undefined) return false;
+  return (await count(host, `address GLOB '*:${BAD_PORT}'`).catch(() => undefined)) === 0;
+}
+
+/** Every acknowledged write must be kept or salvaged. A healthy worker must keep those after its pause. */
+async function lostWrites({ fleet, say }: Stage, run: Run, clients: Clients): Promise<string[]> {
+  const salvaged = salvagedIds(fleet);
+  const faults: string[] = [];
+  for (const writer of clients.series.filter(({ kind }) => kind === "write")) {
+    const { client } = writer;
+    const acknowledged = writer.attempts.filter(({ flaw }) => flaw === undefined);
+    const missing = await missingOf(fleet, { ...writer, attempts: acknowledged });
+    const lost = missing.filter(({ sentMs }) => !salvaged.has(writtenId(client, sentMs))).length;
+    const kept = acknowledged.length - missing.length;
+    say(`of the ${acknowledged.length} writes at ${client}, ${kept} are kept and ${missing.length - lost} salvaged`);
+    if (lost > 0) faults.push(`${lost} writes that ${client} acknowledged are neither kept nor salvaged`);
+    if (run.trouble?.hosts.includes(client) === true) continue;
+    const resumedMs = pauseOf([writer], run).toMs;
+    const reverted = missing.filter(({ endedMs }) => endedMs >= resumedMs).length;
+    if (reverted > 0) faults.push(`${client} has lost ${reverted} writes that it acknowledged after its pause`);
+  }
+  return faults;
+}
+
+async function missingOf(fleet: Fleet, { client, attempts }: Series): Promise<Attempt[]> {
+  const { rows } = await fleet.client(client).query(`SELECT id FROM machines WHERE app = '${WRITTEN_APP}'`);
+  const stored = new Set(rows.flat());
+  return attempts.filter(({ sentMs }) => !stored.has(writtenId(client, sentMs)));
+}
+
+/** The writers' ids in the salvage files of all workers. */
+function salvagedIds(fleet: Fleet): Set<string> {
+  const texts = fleet.hosts(NEAR).flatMap(({ nodeDir }) => {
+    const dir = dirname(nodeDir);
+    const paths = readdirSync(dir, { recursive: true, encoding: "utf8" });
+    return paths.filter((it) => /\/salvage[^/]*\.ndjson$/.test(it)).map((it) => readFileSync(join(dir, it), "utf8"));
+  });
+  return new Set(texts.flatMap((text) => text.match(new RegExp(`${WRITTEN_APP}-[\\w-]+`, "g")) ?? []));
+}

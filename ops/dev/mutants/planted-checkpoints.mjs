@@ -108,8 +108,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "the rows of a node that missed a rollback are not saved",
     file: "packages/backup/src/restoring/restore-generation.ts",
-    from: "restoreGeneration(start, objects, current, restorePoint)",
-    to: "restoreGeneration(start, objects, current, undefined)",
+    from: "restoreGeneration(replacing, objects, current, restorePoint)",
+    to: "restoreGeneration(replacing, objects, current, undefined)",
     test: STARTING,
   },
   {

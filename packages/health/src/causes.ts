@@ -20,7 +20,19 @@ const STORE_EFFECTS: Effects = [
   ["refused-checkpoint", BACKUP_SYMPTOMS],
   ["waiting-changes", ["old-checkpoint"]],
 ];
-const EFFECTS: Effects = [...STORE_EFFECTS, ["conflicting-schema", ["schema-file"]]];
+/** An agent that cannot switch to restored data does not restart soon, and cannot gossip with the agents that have. */
+const MISSED_RESTORE = ["blocked-restore", "left-behind"] as const;
+const EFFECTS: Effects = [
+  ...STORE_EFFECTS,
+  ...MISSED_RESTORE.map((cause) => [cause, ["pending-restore", "divided-cluster"]] as const),
+  ["conflicting-schema", ["schema-file"]],
+];
+/** Unlike `EFFECTS`, these are explained only at the agent that has missed the restore. */
+const EFFECTS_OF_OWN_MISSED_RESTORE: readonly string[] = [
+  "unready-agent",
+  "unheard-member",
+  "unreadable-store",
+] satisfies FindingName[];
 const EFFECTS_IN_LOST_CLUSTER: readonly string[] = [
   "silent-agent",
   "silent-region",
@@ -55,6 +67,7 @@ interface FindingIndex {
   /** The findings that say that a whole cluster is lost, which means that it does not respond. */
   readonly losses: readonly Finding[];
   readonly runningClusters: ReadonlySet<string>;
+  readonly missedRestores: readonly Finding[];
   readonly firstByClusterAndName: ReadonlyMap<string, Finding>;
 }
 
@@ -64,7 +77,8 @@ function indexFindings(findings: readonly Finding[], clusters: readonly string[]
   const runningClusters = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
   // A map keeps the last entry for a key, so the list is reversed.
   const firstByClusterAndName = new Map(findings.toReversed().map((it) => [`${it.cluster} ${it.name}`, it]));
-  return { losses, runningClusters, firstByClusterAndName };
+  const missedRestores = findings.filter(({ name }) => MISSED_RESTORE.some((it) => it === name));
+  return { losses, runningClusters, missedRestores, firstByClusterAndName };
 }
 
 /** Looks for a lost cluster that explains the finding, and then for a cause in the table `EFFECTS`. */
@@ -75,6 +89,10 @@ function findCause(finding: Finding, index: FindingIndex): Finding | undefined {
   if (index.losses.includes(finding)) return inSameCluster("waiting-agents");
 
   const candidates = [findExplainingLoss(finding, index)];
+  if (EFFECTS_OF_OWN_MISSED_RESTORE.includes(finding.name))
+    candidates.push(
+      index.missedRestores.find((it) => it.cluster === finding.cluster && it.subject === finding.subject),
+    );
   for (const [causeName, effectNames] of EFFECTS) {
     if (causeName === finding.name) continue;
     if (effectNames.some((name) => name === finding.name)) candidates.push(inSameCluster(causeName));

@@ -19,12 +19,6 @@ const WAITING_MS_MAX = 60_000;
 const CHECKPOINT_OLD_MS = 600_000;
 const ABSENT: readonly string[] = ["silent-agent", "unheard-member"] satisfies FindingName[];
 const EXPECTED_DURING_TURNS: readonly string[] = [...ABSENT, "divided-cluster"];
-const MISSED_RESTORE: readonly string[] = ["blocked-restore", "left-behind"] satisfies FindingName[];
-const EXPECTED_WHILE_BEHIND: readonly string[] = [
-  "unheard-member",
-  "unready-agent",
-  "unreadable-store",
-] satisfies FindingName[];
 
 /** The text of each finding that applies. A finding whose fact is absent has no text, and is not reported. */
 type TextsByFinding = Partial<Record<FindingName, string | undefined>>;
@@ -39,24 +33,7 @@ export function findingsOfCluster(facts: ClusterFacts): Finding[] {
     ...observerFindings(facts),
     ...agents.flatMap((agent) => selfReportedFindings(cluster, agent)),
   ];
-  const explained = explainedByMissedRestore(facts, findings);
-  return facts.isSwitching === true ? explainedByTurns(cluster, explained) : explained;
-}
-
-/**
- * An agent that has missed a restore cannot gossip with its peers, and is not ready. Its own finding has the cause, and
- * the others would blame the network, deny any effect on traffic, or promise that it restarts soon.
- */
-function explainedByMissedRestore({ agents, isSwitching }: ClusterFacts, findings: Finding[]): Finding[] {
-  const behind = findings.filter(({ name }) => MISSED_RESTORE.includes(name)).map(({ subject }) => subject);
-  if (behind.length === 0) return findings;
-  // While every agent is blocked, all stay ready and keep gossiping, so a partition is a real one.
-  const hasTwoGenerations = agents.some(({ name, state }) => state === "unready" && behind.includes(name));
-  return findings.filter(({ name, subject }) => {
-    if (name === "pending-restore") return isSwitching === true;
-    if (name === "divided-cluster") return !hasTwoGenerations;
-    return !(behind.includes(subject) && EXPECTED_WHILE_BEHIND.includes(name));
-  });
+  return facts.isSwitching === true ? explainedByTurns(cluster, findings) : findings;
 }
 
 /** During a restore's turns, agents restart and the generations cannot gossip. That is no reason to remove a host. */

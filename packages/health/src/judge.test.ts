@@ -63,7 +63,8 @@ test.each(["blocked-restore", "left-behind"])("%s explains why an agent is unrea
   const pendingRestore = { generation: 2, by: "an operator", reason: "bad data", at: null };
   const unheard = [{ name: "b", removal: "patina workers remove b" }];
   const facts = { pendingRestore, unheard, cut: { by: "a", names: ["b"] } };
-  expect(textsOf(asked("iad", [WELL, behind], facts))).toEqual(["iad b: the true cause"]);
+  const [cause, ...others] = judgeFleet({ clusters: [asked("iad", [WELL, behind], facts)] });
+  expect([cause?.text, cause?.effects.length, others]).toEqual(["iad b: the true cause", 4, []]);
 });
 
 test("the hurt apps come first, and say `at least` while a region is uncounted", () => {

@@ -14,7 +14,7 @@ import { monotonicMs, systemNow } from "@patina/system";
 import { Arriving } from "./turns/arriving.js";
 import { Departing } from "./turns/departing.js";
 import { HearsayWatch } from "./turns/hearsay-watch.js";
-import { readNote, removeNote, writeNote } from "./turns/switching-note.js";
+import { type Note, readNote, removeNote, writeNote } from "./turns/switching-note.js";
 import type { Replication, Surroundings, TurnContext } from "./turns/turn-context.js";
 
 const HEARSAY_EVERY_MS = 250;
@@ -63,7 +63,10 @@ export class RestoreTurns {
     const { running = [], inTurns = false, keepLeased = false, atMs = 0 } = restored?.operatorRestore ?? {};
     const isRecent = (sinceMs: number): boolean => systemNow().wallMs - sinceMs < NOTE_VALID_MS;
     let note = readNote(context);
-    if (note !== undefined && note.generation > generation) return; // It has started without the store.
+    if (note !== undefined && note.generation > generation) {
+      if (isRecent(note.atMs)) this.#awaitStore(context, note);
+      return;
+    }
     if (note?.generation !== generation || !isRecent(note.atMs)) {
       // An agent that was down at the commit has left no note, but may start while the others are taking turns.
       if (running.length === 0 || !isRecent(atMs)) return removeNote(context);
@@ -170,6 +173,25 @@ export class RestoreTurns {
     this.#arriving?.stop();
     this.#apply();
     return departing.run();
+  }
+
+  /**
+   * The note shows that an earlier process read a restore, although this one has started without the store. It departs
+   * again, and is blocked until a check of the store either begins the real switch, or finds no restore.
+   */
+  #awaitStore(context: TurnContext, note: Note): void {
+    const { generations } = context.backups ?? {};
+    if (generations === undefined) return;
+    const assertCouldSwitch = async (): Promise<void> => {
+      await generations.check();
+      if (this.#departing?.pending !== pending) return;
+      this.#departing.stop();
+      this.#departing = undefined;
+      removeNote(context);
+      this.#apply();
+    };
+    const pending: PendingSwitch = { ...note, assertCouldSwitch, download: async () => undefined };
+    this.awaitTurn(pending).catch((err: unknown) => context.log.warn({ err }, "cannot await the restore"));
   }
 
   async #settle(context: TurnContext, arriving: Arriving): Promise<void> {

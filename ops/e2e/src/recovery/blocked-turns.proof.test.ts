@@ -1,4 +1,5 @@
 /** What agents serve, refuse and report while they cannot switch to restored data, and how they follow afterwards. */
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { TURN_LIMITS } from "@patina/backup";
 import { API } from "@patina/contract";
@@ -75,6 +76,20 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     expect(stdout).not.toMatch(/MTU|gossip port|permanently gone/);
     expect(troubled.pid).toBe(pid);
     await repair();
+    await expectAllToFollow(generation);
+  });
+
+  test("an agent that loses its store in its restart remembers the restore", async () => {
+    const first = await workerInTurn(fleet, 0);
+    const generation = (await generationAt(first)) + 1;
+    first.configure({ "checkpoint.key_file": join(first.etc, "missing.json") });
+    const rollingBack = rollBackBadData(await takeCheckpoint());
+    await first.ended();
+    await until("it has started again", async () => succeeds(generationAt(first)), SOON.timeout);
+    await expect(write(first, "refused")).rejects.toMatchObject({ code: "not-ready" });
+    await rollingBack;
+    expect(await findingAt(first, "blocked-restore")).toContain("missing.json");
+    await first.restart({ "checkpoint.key_file": undefined });
     await expectAllToFollow(generation);
   });
 

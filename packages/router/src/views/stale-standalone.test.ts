@@ -132,6 +132,25 @@ test("a settling worker takes an awaited worker's leased rows from the old list,
   expect(list()).toEqual(["iad-1/file/new", "iad-2/file/dead"]);
 });
 
+test("a worker that stays stale after settling drops the lists of the old generation", async () => {
+  let isSettling = true;
+  for (const peer of [first, second]) peer.generation = 0;
+  const restored = fleet.addWorker("iad", {}, undefined, {
+    replyOf: (app) => ({ app, part: OLD }),
+    isStandalone: () => true,
+    isFrozen: () => true,
+    isSettling: () => isSettling,
+    prefersOldLists: () => isSettling,
+  });
+  const list = () => idsOf(restored.subscribeAndRead("web", "endpoints"))?.join();
+  list();
+  await fleet.clock.run(BORROWED_MS);
+  expect(list()).toBe("new");
+  isSettling = false;
+  await fleet.clock.run(1000);
+  expect(list()).toBe("old");
+});
+
 test("it moves to the fleet's first router", async () => {
   await fleet.clock.run(BORROWED_MS);
   fleet.addRouter();

@@ -70,8 +70,8 @@ export class BorrowedRegion {
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
   #reachesNoPeer = false;
-  /** If not empty, a copy from the old generation supplies only the leased rows of these workers. */
-  #awaitedWorkers: readonly string[] = [];
+  /** `#awaitedWorkers` as of the last check, to notice a change. */
+  #lastAwaited = "";
   #isLenderWholeFleet = false;
   #isClosed = false;
   #openedMs = -Infinity;
@@ -201,6 +201,12 @@ export class BorrowedRegion {
     return this.#options.own.isSettling?.() === true;
   }
 
+  /** If not empty, a copy from the old generation supplies only the leased rows of these workers. */
+  get #awaitedWorkers(): readonly string[] {
+    const { own } = this.#options;
+    return own.prefersOldLists?.() === true ? [] : (own.awaitedWorkers?.() ?? []);
+  }
+
   get #replicaStaleMs(): number {
     return this.#options.own.staleMs?.() ?? 0;
   }
@@ -236,17 +242,16 @@ export class BorrowedRegion {
       this.#options.own.reachesNoPeer?.() === true,
     ];
     const isLenderWholeFleet = this.canBorrow && this.#link?.peers.primary?.isWholeFleet === true;
-    const { own } = this.#options;
-    const awaitedWorkers = own.prefersOldLists?.() === true ? [] : (own.awaitedWorkers?.() ?? []);
+    const awaited = this.#awaitedWorkers.join();
     const affectsAllApps =
-      awaitedWorkers.join() !== this.#awaitedWorkers.join() ||
+      awaited !== this.#lastAwaited ||
       isOutOfService !== this.#isWorkerOutOfService ||
       reachesNoPeer !== this.#reachesNoPeer ||
       isLenderWholeFleet !== this.#isLenderWholeFleet;
     this.#isLenderWholeFleet = isLenderWholeFleet;
     this.#isWorkerOutOfService = isOutOfService;
     this.#reachesNoPeer = reachesNoPeer;
-    this.#awaitedWorkers = awaitedWorkers;
+    this.#lastAwaited = awaited;
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
     for (const app of apps) {
@@ -297,6 +302,8 @@ export class BorrowedRegion {
       const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
       return wasAwaited && mayStillArrive ? "awaited" : undefined;
     }
+    // A replica can stay stale after a restore has settled, but is still better than the data that was reverted.
+    if (entry.part.generation < (this.#options.peers?.generation ?? 0) && !this.#isSettling) return undefined;
     // Both the connection as a whole and this app's copy must be up to date.
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
 

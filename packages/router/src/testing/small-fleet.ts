@@ -177,7 +177,12 @@ export class SmallFleet {
       linkConfig: routerLinkConfig,
       connect: this.#connect("worker"),
       routers: () => this.routers.map((_, i) => `router-${i + 1}`),
-      peers: { apis: () => this.regions.get(region)?.apis ?? [], connect: this.#connect("worker"), generation: 1 },
+      peers: {
+        apis: () => this.regions.get(region)?.apis ?? [],
+        connect: this.#connect("worker"),
+        generation: 1,
+        isSettling: () => copy.isSettling?.() === true,
+      },
       own: {
         name: region,
         replyOf: (app) => this.#replyOf(region, app, { generation: 1, isBehind: false }),

@@ -18,7 +18,7 @@ import type { SalvagedRow } from "@patina/database";
 import { isMarkedLeftBehind } from "../restoring/left-behind-marker.js";
 import type { StartOptions } from "../restoring/start-options.js";
 
-/** A healthy agent hears of a commit within one poll of the store, even if the command was killed. This is four. */
+/** A healthy agent hears of a commit within one poll of the store, even if the command was killed. This allows four. */
 const HEARD_WITHIN_MS = 120_000;
 /**
  * A record is dated before its write, which an outage of the store can delay. If the stored object is much younger than
@@ -26,7 +26,7 @@ const HEARD_WITHIN_MS = 120_000;
  */
 const COMMIT_DELAY_MS_MAX = 600_000;
 /** How far a correct timestamp may be ahead of this host's clock, because the agent follows its peers' timestamps. */
-const AHEAD_MS_MAX = 60_000;
+const AHEAD_MS_MAX = 5000;
 
 /** The restore that ended an agent's generation. All times are by the agent's clock. */
 export interface Commit {
@@ -45,7 +45,7 @@ export async function findMissedCommit(
   newest: GenerationRecord | undefined,
   localGeneration: number,
 ): Promise<Commit | undefined> {
-  const node = DataDir.nodeIdIn(nodeDir);
+  const node = tryReadNodeId(nodeDir);
   if (node === undefined) return undefined;
   // If the agent has missed several restores, its writes were lost from the first of them on.
   const next = localGeneration + 1;
@@ -61,6 +61,15 @@ export async function findMissedCommit(
   const delayMs = storedAtMs - record.atMs;
   const heardByMs = atMs + (delayMs > 0 && delayMs <= COMMIT_DELAY_MS_MAX ? delayMs : 0) + HEARD_WITHIN_MS;
   return { node, atMs, heardByMs, nowMs, isLeftBehind };
+}
+
+/** A damaged identity must not block the restore. */
+function tryReadNodeId(nodeDir: string): string | undefined {
+  try {
+    return DataDir.nodeIdIn(nodeDir);
+  } catch {
+    return undefined;
+  }
 }
 
 async function tryReadRecord(

@@ -51,7 +51,10 @@ export class SalvageFiles implements SalvagePort {
   }
 
   async list(): Promise<SalvageFile[]> {
-    return (await this.#pendingFilesWithIds()).map(({ version: _, ...file }) => file);
+    return (await this.#pendingFilesWithIds()).map((file) => {
+      const { version: _, ...listed } = file;
+      return listed;
+    });
   }
 
   async read(id: string): Promise<ReadableStream<Uint8Array>> {

@@ -1,12 +1,11 @@
 /** What a restore command says and does if some hosts cannot take their turn. */
 import { renameSync } from "node:fs";
-import { markLeftBehind } from "@patina/backup";
 import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
 import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
-import { breakConfig, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.js";
+import { breakConfig, expectFinding, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.js";
 import { putMachines } from "../testing/schedulers.js";
 import { checkpointOf } from "../testing/undoing.js";
 import { SOON } from "../testing/workers.js";
@@ -83,8 +82,8 @@ test("rows that a left-behind agent acknowledged outlast the dismissal of the ro
   await fleet.cutOff([behind], fleet.peersOf(behind));
   await behind.start();
   await putMachines(behind, ["late-1"]);
-  markLeftBehind(behind.nodeDir);
   await fleet.heal();
+  await expectFinding(behind, "left-behind");
   await repair();
   await expect.poll(isReported, SOON).toBe(true);
 

@@ -24,7 +24,7 @@ const STORE_EFFECTS: Effects = [
 const MISSED_RESTORE = ["blocked-restore", "left-behind"] as const;
 const EFFECTS: Effects = [
   ...STORE_EFFECTS,
-  ...MISSED_RESTORE.map((cause) => [cause, ["pending-restore", "divided-cluster"]] as const),
+  ...MISSED_RESTORE.map((cause) => [cause, ["pending-restore", "divided-cluster", "stalled-replication"]] as const),
   ["conflicting-schema", ["schema-file"]],
 ];
 /** Unlike `EFFECTS`, these are explained only at the agent that has missed the restore. */

@@ -21,8 +21,8 @@ test("a host that dies in its turn adds nothing to the time that its peers have 
   expect(secondsWaited([{ 0: "progressing", 1: "silent" }, HEALTHY])).toBe(45);
 });
 
-test("the last host gets thirty seconds, and twice the time of the slowest restart", () => {
-  expect(secondsWaited([{ 0: "progressing", 40: "silent" }, HEALTHY])).toBe(76);
+test("the last host gets thirty seconds, or three times that of the slowest restart", () => {
+  expect(secondsWaited([{ 0: "progressing", 40: "silent" }, HEALTHY])).toBe(70);
   const slow = [
     { 0: "silent", 60: "ready" },
     { 0: "silent", 140: "ready" },

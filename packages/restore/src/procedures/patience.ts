@@ -18,7 +18,7 @@ const BYTES_PER_MS_MIN = 1000;
 /** The lowest speed at which a starting agent is expected to unpack and verify its download. */
 const UNPACKED_BYTES_PER_MS_MIN = 10_000;
 /** A silent host may be this many times slower than the slowest agent that has restarted. */
-const SLOWNESS_MAX = 2;
+const SLOWNESS_MAX = 3;
 /** A finding may be left over from before the commit, or may end with the agent's next attempt. */
 const STUCK_MS = 10_000;
 
@@ -56,7 +56,7 @@ export class Patience {
     return {
       ready: 0,
       progressing: Infinity,
-      silent: isAnyReady ? turnMs + restoringMs + SLOWNESS_MAX * this.#slowestRestartMs : Infinity,
+      silent: isAnyReady ? Math.max(turnMs + restoringMs, SLOWNESS_MAX * this.#slowestRestartMs) : Infinity,
       stuck: STUCK_MS,
       failing: isAnyReady ? turnMs : blockedMs,
     };

@@ -58,14 +58,17 @@ test("during a restore's turns, the restore is reported, and no removal is sugge
   expect(textsOf(asked("iad", [WELL], { isSwitching: true }))).toEqual([]);
 });
 
-test.each(["blocked-restore", "left-behind"])("%s explains why an agent is unready and out of reach", (name) => {
-  const behind = { ...saying("b", name, "the true cause"), state: "unready" } as const;
-  const pendingRestore = { generation: 2, by: "an operator", reason: "bad data", at: null };
-  const unheard = [{ name: "b", removal: "patina workers remove b" }];
-  const facts = { pendingRestore, unheard, cut: { by: "a", names: ["b"] } };
-  const [cause, ...others] = judgeFleet({ clusters: [asked("iad", [WELL, behind], facts)] });
-  expect([cause?.text, cause?.effects.length, others]).toEqual(["iad b: the true cause", 4, []]);
-});
+test.each(["blocked-restore", "left-behind"] as const)(
+  "%s explains why an agent is unready and out of reach",
+  (name) => {
+    const behind = { ...saying("b", name, "the true cause"), state: "unready" } as const;
+    const pendingRestore = { generation: 2, by: "an operator", reason: "bad data", at: null };
+    const unheard = [{ name: "b", removal: "patina workers remove b" }];
+    const facts = { pendingRestore, unheard, cut: { by: "a", names: ["b"] } };
+    const [cause, ...others] = judgeFleet({ clusters: [asked("iad", [WELL, behind], facts)] });
+    expect([cause?.text, cause?.effects.length, others]).toEqual(["iad b: the true cause", 4, []]);
+  },
+);
 
 test("the hurt apps come first, and say `at least` while a region is uncounted", () => {
   const down = tallyOf("iad", { "worker-down": ["g", "f", "e", "d", "c", "b"], drained: ["a"] });

@@ -2,7 +2,7 @@
 import { renameSync } from "node:fs";
 import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
-import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
+import { buildRelease, type CommandResult, type Fleet, LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { breakConfig, expectFinding, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.js";

@@ -226,6 +226,8 @@ describe("a node whose generation was rolled back", () => {
         whyUnread: "slow",
         others: () => 1,
         checkOwnership: async () => "own",
+        assertCouldStart: async () => undefined,
+        awaitTurn: async () => true,
         onSuperseded,
         onFailed,
       });

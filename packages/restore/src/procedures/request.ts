@@ -135,6 +135,8 @@ export const planSchema = z.object({
       unable: z.array(agentFaultSchema).optional(),
       /** Why some agents could not be checked. */
       unchecked: z.array(agentFaultSchema).optional(),
+      /** Names the agents that cannot write to their disks. `unable` or `unchecked` has the details. */
+      unwritable: z.string().optional(),
       /** Names the agents that are still switching to an earlier restore. */
       unsettled: z.string().optional(),
     })

@@ -21,6 +21,14 @@ export async function planSwitching(
   const states = await mapLimited(running, async ({ api }) =>
     new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.getReadiness).catch(() => undefined),
   );
+  const diskFaults = states.map((state) => state?.findings?.find(({ name }) => name === "unwritable-disk")?.text);
+  const unwritable = running.filter((_, at) => diskFaults[at] !== undefined);
+  // An agent without the check still reports a disk that it cannot write to.
+  for (const [at, { agent, verdict }] of checks.entries()) {
+    const reason = diskFaults[at];
+    if (reason !== undefined && verdict !== "unable")
+      unchecked.push({ agent: agent.name, code: "store-failed", reason });
+  }
   const unsettled = running.filter((_, at) => states[at]?.restore !== undefined);
   return {
     switching: {
@@ -29,6 +37,7 @@ export async function planSwitching(
       ...(older.length > 0 && { older: namesOf(older) }),
       ...(unable.length > 0 && { unable }),
       ...(unchecked.length > 0 && { unchecked }),
+      ...(unwritable.length > 0 && { unwritable: namesOf(unwritable) }),
       ...(unsettled.length > 0 && { unsettled: namesOf(unsettled) }),
     },
   };

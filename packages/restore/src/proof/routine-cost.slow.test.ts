@@ -49,6 +49,8 @@ async function costsWith(manifests: number, mode: "plain" | "encrypted"): Promis
     ...{ objects, cluster: { name: CLUSTER, generation: 1 }, nodeDir: region.dir, whyUnread: undefined },
     others: () => 0,
     checkOwnership: async () => "own",
+    assertCouldStart: async () => undefined,
+    awaitTurn: async () => true,
     onSuperseded: () => expect.unreachable(),
     onFailed: () => expect.unreachable(),
   });

@@ -68,3 +68,4 @@ export {
 } from "./rewrite/decide.js";
 export { S3_LIMITS } from "./store/open-store.js";
 export { oldestKeptGeneration } from "./salvage/leases.js";
+export { isOutage } from "@patina/checkpoint";

@@ -25,3 +25,4 @@ export { PATINA } from "./events/event-record.js";
 export { learnRevokedHosts } from "./events/learned-revocations.js";
 export { recordOutages } from "./events/outage-recorder.js";
 export { addLocalAppsRoutes, changeLocalApps, localAppsWithChanges, onLocalAppsChanged } from "./local-apps.js";
+export { bindFailure, featureAddresses, listenFailure } from "./config/listen-addresses.js";

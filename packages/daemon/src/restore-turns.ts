@@ -153,7 +153,7 @@ export class RestoreTurns {
     const known = this.#departing?.pending.generation ?? this.#parts.database.cluster.generation;
     if (generation > known) this.#hearsay?.hear(known);
     if (!this.isServing) return "starting";
-    if (this.#departing !== undefined) return this.#departing.progress;
+    if (this.#departing !== undefined) return this.#departing.progressForPeers;
     if (this.#hearsay?.isOutOfLine === true && generation > known) return "unconfirmed";
     if (this.#arriving === undefined) return "settled";
     return this.#arriving.isCombining ? "combining" : "settling";

@@ -1,5 +1,5 @@
 /** Decides what an agent does between reading a restore in the store and exiting for it. */
-import { isOverdue, type Place, type Sightings, stands, TURN_LIMITS } from "./line.js";
+import { isOverdue, type Place, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
 
 /** An unbroken series of failed attempts to prepare the next start, or to read the store. */
 export interface Obstacle {
@@ -31,8 +31,21 @@ export function isOutOfLine(obstacle: Obstacle | undefined, nowMs: number): bool
   return obstacle !== undefined && (!obstacle.isOutage || nowMs - obstacle.sinceMs >= TURN_LIMITS.outageMs);
 }
 
-export function advanceDeparture(before: Departure, { nowMs, peers, obstacle }: DepartureFacts): Departure {
-  const isBlocked = isOutOfLine(obstacle, nowMs);
+/**
+ * Whether this agent is the last one that serves, and a peer has failed to start although its host is up. The cause may
+ * be one that no check foresees, such as a broken installation, and may then be the same here.
+ */
+export function isLastServer({ nowMs, place, peers }: DepartureFacts): boolean {
+  const polled = place.polled.map((node) => peers[node]);
+  const isDown = (peer: Sighting | undefined): boolean => peer?.progress === "exited" || peer?.progress === "silent";
+  const hasFailedToStart = (peer: Sighting | undefined): boolean =>
+    peer?.progress === "exited" && isOverdue(peer, nowMs);
+  return place.line.length > 0 && polled.every(isDown) && polled.some(hasFailedToStart);
+}
+
+export function advanceDeparture(before: Departure, facts: DepartureFacts): Departure {
+  const { nowMs, peers, obstacle } = facts;
+  const isBlocked = isOutOfLine(obstacle, nowMs) || isLastServer(facts);
   const wasOutOfLine = before.wasOutOfLine || isBlocked;
   const sightings = Object.values(peers);
   const hasMissedTurns = sightings.some(({ progress }) => progress === "settled");

@@ -25,6 +25,7 @@ test.each<[string, Peers, boolean]>([
   ["one has switched, and the other is blocked", { a: "settled", b: "blocked" }, true],
   ["most of those that respond have switched", { a: "settled", b: "settled", c: "unaware", d: "silent" }, true],
   ["its only peer has switched", { a: "settled" }, true],
+  ["one has switched, and the other has stopped", { a: "settled", b: "exited" }, true],
   ["none has switched", { a: "blocked", b: "waiting" }, false],
   ["only half have switched", { a: "settled", b: "unaware" }, false],
   ["the other has only heard of it too", { a: "settled", b: "unconfirmed" }, false],

@@ -43,8 +43,9 @@ function isWitness(peer: Sighting | undefined): boolean {
 
 /**
  * In a partition, several agents may each reach only the same faulty peer, such as one with another fleet's store. Only
- * the member with the lowest id believes a single witness, so that such a peer cannot stop them all.
+ * the member with the lowest id believes a single witness, so that such a peer cannot stop them all. A member whose
+ * port is closed takes no writes, and so does not count.
  */
-function believesSoleWitness(witnesses: readonly string[], { self, members }: HearsayFacts): boolean {
-  return members.every((node) => node >= self || witnesses.includes(node));
+function believesSoleWitness(witnesses: readonly string[], { self, members, peers }: HearsayFacts): boolean {
+  return members.every((node) => node >= self || witnesses.includes(node) || peers[node]?.progress === "exited");
 }

@@ -3,6 +3,7 @@ export {
   type Departure,
   type DepartureFacts,
   hasResumed,
+  isLastServer,
   isOutOfLine,
   isOwnTurn,
   type Obstacle,

@@ -1,5 +1,5 @@
 /**
- * Repeats the steps of a start that can fail because of the configuration, without opening anything. The files may have
+ * Repeats the steps of a start that can fail because of the configuration. The files may have
  * been edited since the running agent loaded them.
  */
 import { DataDir } from "@patina/data-dir";
@@ -7,6 +7,7 @@ import { assertAccessEnforceable } from "../access/access.js";
 import type { DaemonOptions } from "../daemon-parts.js";
 import { loadTransportSecurity } from "../security/transport.js";
 import type { DaemonConfig } from "./config.js";
+import { assertCouldListen } from "./listen-addresses.js";
 
 /** Returns the configuration with which the agent would start now, or throws the error on which it would exit. */
 export async function loadNextConfig({ config: loaded, reloadConfig, tier }: DaemonOptions): Promise<DaemonConfig> {
@@ -14,5 +15,6 @@ export async function loadNextConfig({ config: loaded, reloadConfig, tier }: Dae
   const security = await loadTransportSecurity(config, tier.role);
   DataDir.assertBelongsTo(config.node_dir, security?.credentials.self.node);
   assertAccessEnforceable(config, security !== undefined);
+  await assertCouldListen(config, loaded);
   return config;
 }

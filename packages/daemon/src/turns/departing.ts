@@ -1,10 +1,12 @@
 /** The stage in which an agent has read a restore in the store. It prepares its next start, and awaits its turn. */
 import { setTimeout as delay } from "node:timers/promises";
 import {
+  isOutage,
   advanceDeparture,
   type Departure,
   type DepartureFacts,
   hasResumed,
+  isLastServer,
   isOverdue,
   isOwnTurn,
   type Obstacle,
@@ -13,8 +15,7 @@ import {
   placeOf,
   retryPauseMs,
 } from "@patina/backup";
-import { type AppError, asAppError, rendezvous } from "@patina/base";
-import { isOutage } from "@patina/checkpoint";
+import { AppError, asAppError, rendezvous } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
 import { savePeers } from "../peer-saving.js";
@@ -36,6 +37,7 @@ export class Departing {
   readonly #polls: PeerPolls;
   #state: Departure;
   #obstacle: (Obstacle & { readonly error: AppError }) | undefined;
+  #isLastServer = false;
   #isPrepared = false;
   #isAttempting = false;
   #attemptedMs = -Infinity;
@@ -66,13 +68,19 @@ export class Departing {
     return this.#isPrepared ? "waiting" : "downloading";
   }
 
+  /** A peer that can ask has started again, so the last server is about to line up, and is worth waiting for. */
+  get progressForPeers(): Departing["progress"] {
+    return this.progress === "blocked" && this.#obstacle === undefined ? "waiting" : this.progress;
+  }
+
   get hasResumed(): boolean {
     return hasResumed(this.#state, monotonicMs());
   }
 
   /** Why the agent has left the line. */
   get whyBlocked(): AppError | undefined {
-    return this.progress === "blocked" ? this.#obstacle?.error : undefined;
+    if (this.progress !== "blocked") return undefined;
+    return this.#obstacle?.error ?? (this.#isLastServer ? lastServerError() : undefined);
   }
 
   get presumed(): Presumed {
@@ -121,6 +129,7 @@ export class Departing {
       isDownloading: !this.#isPrepared,
       obstacle: this.#obstacle,
     };
+    this.#isLastServer = isLastServer(facts);
     const wasBlocked = this.progress === "blocked";
     this.#state = advanceDeparture(this.#state, facts);
     const isBlocked = this.progress === "blocked";
@@ -160,4 +169,10 @@ export class Departing {
       this.#attemptedMs = monotonicMs();
     }
   }
+}
+
+function lastServerError(): AppError {
+  return new AppError("agent-unreachable", "its peers have exited, and have not started again", {
+    hint: "Their logs say why. Start one of them, or restart this agent to switch without them.",
+  });
 }

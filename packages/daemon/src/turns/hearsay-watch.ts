@@ -2,9 +2,8 @@
  * Handles the peers' word of a restore that this agent has not read in the store. The agent looks for the restore
  * there. If it cannot find it, it leaves the line, and asks the members whether they have left it behind.
  */
-import { isOutOfLine, isOverdue, judgeHearsay, type Obstacle, retryPauseMs, stands } from "@patina/backup";
+import { isOutage, isOutOfLine, isOverdue, judgeHearsay, type Obstacle, retryPauseMs, stands } from "@patina/backup";
 import { isUpFor, messageOf, rendezvous } from "@patina/base";
-import { isOutage } from "@patina/checkpoint";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
 import { PeerPolls, SURVEYED_MAX } from "./peer-polls.js";

@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { AppError } from "@patina/base";
-import { agentConfigSchema, loadConfig } from "@patina/daemon";
+import { featureAddresses, agentConfigSchema, loadConfig } from "@patina/daemon";
 import { globalConfigSchema } from "@patina/global";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { regionalConfigSchema } from "@patina/regional";
@@ -173,14 +173,4 @@ function caDirectorySetting(
   const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
   if (isRouter) return { dir: api.authorities ?? borders, key: "borders.authorities" };
   return { dir: api.authorities, key: "api.authorities" };
-}
-
-/** Finds the addresses of the optional features' listeners, whose configuration keys all end in `address`. */
-function featureAddresses(config: object): (readonly [key: string, address: string])[] {
-  const sections = Object.entries(config).filter(([name]) => !(name in shape));
-  return sections.flatMap(([name, section]) =>
-    Object.entries(Object(section) as object).flatMap(([key, value]) =>
-      key.endsWith("address") && typeof value === "string" ? [[`${name}.${key}`, value] as const] : [],
-    ),
-  );
 }

@@ -3,13 +3,9 @@
  * to, and whether its seeds (the members that it contacts to join) respond. `check-agent.ts` collects the results. A
  * problem means that the agent would not work, and a note only tells the operator about something unusual.
  */
-import { createServer } from "node:net";
-import type { DaemonConfig } from "@patina/daemon";
+import { type DaemonConfig, listenFailure } from "@patina/daemon";
 import { parseAddress, listenError, isLoopback, addressesOfName, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "../finding.js";
-import { bindFailure } from "../hosts/running-agents.js";
-
-const ALSO_UDP = new Set(["gossip.address", "dns.address"]);
 
 /** Tries to listen on an address. A port that is in use is a problem only if it `mustBeFree`. */
 export async function checkAddress(
@@ -17,16 +13,9 @@ export async function checkAddress(
   address: string,
   mustBeFree: (port: number) => boolean,
 ): Promise<readonly Finding[]> {
-  const { host, port } = parseAddress(address);
-  const server = createServer();
-  let thrown = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
-    server.once("error", resolve).once("listening", () => resolve(undefined));
-    server.listen(port, host);
-  });
-  server.close();
-  if (ALSO_UDP.has(key)) thrown ??= await bindFailure(address);
+  const thrown = await listenFailure(key, address);
   if (thrown === undefined) return [];
-  if (thrown.code === "EADDRINUSE" && !mustBeFree(port))
+  if (thrown.code === "EADDRINUSE" && !mustBeFree(parseAddress(address).port))
     return [note("addresses", `${key}: ${address} is in use by the agent or by another program`)];
   const { hint } = listenError(thrown, key, address);
   return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];

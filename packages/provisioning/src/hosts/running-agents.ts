@@ -4,12 +4,10 @@
  * tell that the bundle was meant for another host.
  */
 import { X509Certificate } from "node:crypto";
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { asAppError } from "@patina/base";
+import { bindFailure } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { memberNameOf } from "@patina/security";
@@ -110,19 +108,5 @@ function listenersIn(toml: string): z.infer<typeof listeners> {
     return listeners.parse(parse(toml));
   } catch {
     return {}; // The full check reports an invalid file.
-  }
-}
-
-/** Tries to bind the address, and returns the error if that fails. It tests UDP, which both gossip and DNS need. */
-export async function bindFailure(address: string): Promise<NodeJS.ErrnoException | undefined> {
-  const { host, port } = parseAddress(address);
-  const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
-  try {
-    await once(socket.bind(port, host), "listening");
-    return undefined;
-  } catch (thrown) {
-    return thrown as NodeJS.ErrnoException;
-  } finally {
-    socket.close();
   }
 }

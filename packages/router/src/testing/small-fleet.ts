@@ -73,6 +73,7 @@ export class SmallFleet {
   /** The regions whose changes do not reach the index. */
   readonly unpublished = new Set<string>();
   workersCutOffSinceMs: number | undefined;
+  areWorkersLeftBehind = false;
   /** `CALLER>AGENT`: connections that are refused. */
   readonly refused = new Set<string>();
 
@@ -182,6 +183,7 @@ export class SmallFleet {
         connect: this.#connect("worker"),
         generation: 1,
         isSettling: () => copy.isSettling?.() === true,
+        isLeftBehind: () => this.areWorkersLeftBehind,
       },
       own: {
         name: region,

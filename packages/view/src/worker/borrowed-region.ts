@@ -318,6 +318,9 @@ export class BorrowedRegion {
     // The last lender has restarted, and its services may have yet to be written again.
     if (this.#isSettling)
       return own.prefersOldLists?.() === true || this.#awaitedWorkers.length > 0 || own.replyOf(app).part === undefined;
+    // The replica of a worker that has missed a restore has the reverted data, and receives no changes.
+    const copyGeneration = this.#link?.mirror.get(app)?.part?.generation ?? 0;
+    if (copyGeneration > (this.#options.peers?.generation ?? Infinity)) return true;
     // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
     // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;

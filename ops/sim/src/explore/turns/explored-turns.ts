@@ -64,7 +64,7 @@ export function exploredTurns({ agents: size, faults: faultsMax, keepLeased }: T
       return { nowMs: 0, changedMs: 0, hasCommand: true, keepLeased, faults: [], struck: [], lateWriters: [], agents };
     },
     choicesOf: (world) => {
-      const repairs = world.agents.some(cannotStart) ? ["repair"] : [];
+      const repairs = world.agents.some(needsRepair) ? ["repair"] : [];
       if (isOver(world)) return repairs;
       const isTelling = world.hasCommand && world.agents.some(isUntold);
       const faults = world.faults.length < faultsMax ? faultsOf(world) : [];
@@ -99,7 +99,7 @@ function faultsOf({ agents }: World): string[] {
     const stalls = stage === "departing" && trouble === undefined ? ["hang", "wedge"] : [];
     return ["crash", "kill", ...troubles, ...stalls].map((fault) => `${fault} ${node}`);
   });
-  return agents.some(isOld) ? [...own, "no-room all", "no-store all"] : own;
+  return agents.some(isOld) ? [...own, "no-room all", "no-store all", "doom all"] : own;
 }
 
 function takeStep(world: World, step: string): void {
@@ -107,13 +107,24 @@ function takeStep(world: World, step: string): void {
   if (kind === "wait") return wait(world);
   world.changedMs = world.nowMs;
   if (kind === "kill-command") world.hasCommand = false;
-  else if (kind === "repair") for (const agent of world.agents.filter(cannotStart)) agent.trouble = undefined;
+  else if (kind === "repair") for (const agent of world.agents.filter(needsRepair)) repair(world, agent);
   else world.faults = [...world.faults, step];
   for (const agent of world.agents.filter((it) => it.node === node || (node === "all" && isOld(it)))) {
     if (kind === "crash" || kind === "kill") restart(agent, world.nowMs, kind === "crash" ? "restarting" : "dead");
+    else if (kind === "doom") agent.isDoomed = true;
     else agent.trouble = kind as Agent["trouble"];
     if (!isOld(agent)) world.struck = [...world.struck, agent.node];
   }
+}
+
+function needsRepair(agent: Agent): boolean {
+  return cannotStart(agent) || agent.isDoomed === true;
+}
+
+function repair({ nowMs }: World, agent: Agent): void {
+  agent.isDoomed = false;
+  if (cannotStart(agent)) agent.trouble = undefined;
+  if (agent.stage === "restarting") agent.sinceMs = nowMs; // Its supervisor starts it once more.
 }
 
 function wait(world: World): void {
@@ -143,7 +154,13 @@ function tick(world: World): void {
   checkWrites(world);
 }
 
-function checkServing({ agents, struck }: World): void {
+function checkServing({ agents, struck, faults }: World): void {
+  if (faults.includes("doom all")) {
+    // Nobody can know that the first starts will fail, but the last agent must learn from them.
+    if (faults.length === 1 && agents.length > 1 && !agents.some((it) => isOld(it) || isNew(it)))
+      throw new Error("no name server is left");
+    return;
+  }
   const lines = Math.ceil(agents.length / TURN_LIMITS.lineLength);
   const down = agents.filter((it) => !isOld(it) && !isNew(it) && !struck.includes(it.node));
   if (down.length > lines) throw new Error("too many agents are down together");
@@ -168,8 +185,11 @@ function checkWrites(world: World): void {
 }
 
 function checkEnd({ agents, faults, resumedMs, hasCommand }: World): void {
-  const isStuck = (it: Agent): boolean => it.stage === "dead" || it.trouble === "wedge" || cannotStart(it);
-  if (agents.some((it) => it.stage !== "settled" && !isStuck(it))) throw new Error("an agent never finishes");
+  const isStuck = (it: Agent): boolean => it.stage === "dead" || it.trouble === "wedge" || needsRepair(it);
+  // The last agent that serves waits for a peer that has failed to start.
+  const isAwaitingRepair = agents.filter((it) => isOld(it) || isNew(it)).length === 1 && agents.some(needsRepair);
+  if (!isAwaitingRepair && agents.some((it) => it.stage !== "settled" && !isStuck(it)))
+    throw new Error("an agent never finishes");
   // Without a lasting wait for the repair, the pause is that of a healthy line, and of one turn for each dead agent.
   if (resumedMs === undefined || !faults.every((it) => it.startsWith("kill "))) return;
   const usualMs =

@@ -37,6 +37,8 @@ export interface Agent {
    * agent while it still responds to polls.
    */
   trouble?: "no-room" | "no-store" | "hang" | "wedge" | undefined;
+  /** Its next start fails for a reason that no check reveals. */
+  isDoomed?: boolean;
   peers: Sightings;
   /** A peer or the command has told it of the restore. */
   hasHeard?: boolean;
@@ -82,7 +84,7 @@ export function progressOf(agent: Agent, cluster: Cluster): PeerProgress {
     case "unaware":
       return agent.hasHeard === true && agent.trouble === "no-store" ? "unconfirmed" : "unaware";
     case "departing":
-      if (agent.departure?.linedUpMs === undefined) return "blocked";
+      if (agent.departure?.linedUpMs === undefined && agent.obstacle !== undefined) return "blocked";
       return isDownloading(agent, cluster.nowMs) ? "downloading" : "waiting";
     case "restarting":
       return "exited";
@@ -109,7 +111,7 @@ export function advance(agent: Agent, cluster: Cluster, seen: ReadonlyMap<string
   if (agent.stage === "unaware") return listen(agent, cluster, seen);
   if (agent.stage === "departing") return depart(agent, cluster, seen);
   if (agent.stage === "settling") return settle(agent, cluster, seen);
-  if (agent.stage !== "restarting" || elapsedMs < RESTART_MS || cannotStart(agent)) return;
+  if (agent.stage !== "restarting" || elapsedMs < RESTART_MS || cannotStart(agent) || agent.isDoomed === true) return;
   const peers = cluster.agents.map(({ node }) => node).filter((node) => node !== agent.node);
   Object.assign(agent, { stage: "settling", sinceMs: nowMs, settling: beginSettling(peers, nowMs) });
 }

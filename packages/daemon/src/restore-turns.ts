@@ -15,7 +15,7 @@ import { Arriving } from "./turns/arriving.js";
 import { Departing } from "./turns/departing.js";
 import { HearsayWatch } from "./turns/hearsay-watch.js";
 import { type Note, readNote, removeNote, writeNote } from "./turns/switching-note.js";
-import type { Replication, Surroundings, TurnContext } from "./turns/turn-context.js";
+import { causeWithRemedy, type Replication, type Surroundings, type TurnContext } from "./turns/turn-context.js";
 
 const HEARSAY_EVERY_MS = 250;
 /** The age that a replica reports when it begins to settle or is left behind. Lookups then prefer other sources. */
@@ -137,8 +137,7 @@ export class RestoreTurns {
     const meanwhile = this.isAwaitingTurn
       ? "it keeps answering lookups, but refuses writes"
       : "it serves the old data, and accepts writes that the restore will revert and save";
-    const cause = error.hint === undefined ? error.message : `${error.message}. ${error.hint.replace(/\.$/, "")}`;
-    return `this agent cannot restore generation ${this.#departing?.pending.generation}: ${cause}. Until a retry succeeds, ${meanwhile}`;
+    return `this agent cannot restore generation ${this.#departing?.pending.generation}: ${causeWithRemedy(error)}. Until a retry succeeds, ${meanwhile}`;
   }
 
   /** The text of the finding `left-behind`. */

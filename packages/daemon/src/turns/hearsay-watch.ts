@@ -3,11 +3,11 @@
  * there. If it cannot find it, it leaves the line, and asks the members whether they have left it behind.
  */
 import { isOutage, isOutOfLine, isOverdue, judgeHearsay, type Obstacle, retryPauseMs, stands } from "@patina/backup";
-import { isUpFor, messageOf, rendezvous } from "@patina/base";
+import { asAppError, isUpFor, rendezvous } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
 import { PeerPolls, SURVEYED_MAX } from "./peer-polls.js";
-import type { Presumed, TurnContext } from "./turn-context.js";
+import { causeWithRemedy, type Presumed, type TurnContext } from "./turn-context.js";
 
 /** How long a peer's word keeps the agent looking. A peer that takes part in the turns repeats it every second. */
 const RUMOUR_MS = 10_000;
@@ -127,7 +127,7 @@ export class HearsayWatch {
           : `its checkpoint store has no generation after ${found}, so its peers seem to use another store`;
       this.#obstacle = (found ?? 0) > generation ? undefined : { sinceMs, isOutage: false, cause };
     } catch (err) {
-      const cause = messageOf(err);
+      const cause = causeWithRemedy(asAppError(err));
       if (cause !== this.#obstacle?.cause) log.warn({ err }, "cannot check the object store for a newer generation");
       this.#obstacle = { sinceMs, isOutage: isOutage(err) && !this.isOutOfLine, cause };
     } finally {

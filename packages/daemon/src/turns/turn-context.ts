@@ -1,5 +1,6 @@
 /** The parts of an agent that the stages of a restore work with. */
 import type { CheckpointService } from "@patina/backup";
+import type { AppError } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { Member } from "@patina/membership";
@@ -38,4 +39,9 @@ export interface Presumed {
 
 export function membersAmong(nodes: readonly string[], known: ReadonlyMap<string, Member>): Member[] {
   return nodes.flatMap((node) => known.get(node) ?? []);
+}
+
+/** Words an error for a finding, without a final full stop. */
+export function causeWithRemedy({ message, hint }: AppError): string {
+  return hint === undefined ? message : `${message}. ${hint.replace(/\.$/, "")}`;
 }

@@ -155,6 +155,7 @@ export function restoredText(result: RestoredCluster, took: string): string {
     ["agent", "state", "old data"],
     agents.map(({ agent, state, quarantine: dir }) => [agent, state, dir ?? "beside its node_dir, if it had any"]),
   );
+  if (hasNoAgentSwitched(result)) return pendingText(result) + table;
   return `${cluster} is restored from ${checkpoint ?? ""} as generation ${generation} in ${took}: ${countsText(rows)}\n${remarks(result)}${table}`;
 }
 
@@ -164,7 +165,16 @@ export function rolledBackText(result: RestoredCluster, took: string): string {
     ["agent", "state"],
     result.agents.map(({ agent, state }) => [agent, state]),
   );
+  if (hasNoAgentSwitched(result)) return pendingText(result) + agents;
   return `${resetText(result)}${result.cluster} started generation ${result.generation} after ${took}\n${agents}`;
+}
+
+function hasNoAgentSwitched({ started, agents }: RestoredCluster): boolean {
+  return !started && agents.some(({ state }) => state === "not back");
+}
+
+function pendingText({ cluster, generation }: RestoredCluster): string {
+  return `Generation ${generation} of ${cluster} is committed, but no agent has switched to it. It cannot be cancelled: each agent switches as soon as it can.\n`;
 }
 
 function resetText(plan: RestoredCluster): string {

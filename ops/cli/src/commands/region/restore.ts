@@ -116,7 +116,7 @@ function failIfNotBack({ cluster, generation, agents }: RestoredCluster): void {
   const causes = notBack.map(({ agent, reason = "" }) => `\n  ${printable(`${agent} ${reason}`)}`);
   throw new AppError(
     "agent-unreachable",
-    `generation ${generation} of ${cluster} has started, but these agents are not back:${causes.join("")}`,
+    `generation ${generation} of ${cluster} is committed, but these agents are not back:${causes.join("")}`,
     {
       hint: "Do not restore again. Fix the cause, and start any agent that has stopped: it then restores itself. `patina status` shows when it is back.",
       details: { agents: notBack.map(({ agent }) => agent) },

@@ -145,7 +145,7 @@ function tick(world: World): void {
   const untold = world.agents.find(isUntold);
   if (world.hasCommand && untold !== undefined) untold.hasHeard = true;
   for (const agent of world.agents) if (agent.trouble !== "wedge") advance(agent, world, seen);
-  for (const agent of world.agents.filter((it) => acceptsWrites(it, world.nowMs))) {
+  for (const agent of world.agents.filter(acceptsWrites)) {
     if (isNew(agent)) world.resumedMs ??= world.nowMs;
     else if (agent.stage === "departing" && !world.lateWriters.includes(agent.node))
       world.lateWriters = [...world.lateWriters, agent.node];
@@ -177,7 +177,7 @@ function checkWrites(world: World): void {
     throw new Error("writes have resumed while an agent awaits its turn");
 
   const switched = agents.filter((it) => isNew(it) && nowMs - it.sinceMs > NOTICE_MS);
-  const writer = agents.find((it) => isOld(it) && it.trouble !== "wedge" && acceptsWrites(it, nowMs));
+  const writer = agents.find((it) => isOld(it) && it.trouble !== "wedge" && acceptsWrites(it));
   // An agent that lacks its store needs two witnesses, unless it has the lowest id.
   const witnessesMin = writer?.stage === "departing" ? 1 : Math.max(2, Math.ceil(agents.length / 2));
   if (writer !== undefined && (writer.stage === "departing" || cannotStart(writer)) && switched.length >= witnessesMin)

@@ -44,6 +44,8 @@ export interface Agent {
   hasHeard?: boolean;
   hearsayMs?: number | undefined;
   departure?: Departure | undefined;
+  /** As of its last decision. */
+  hasResumed?: boolean;
   obstacle?: Obstacle | undefined;
   downloadedMs?: number | undefined;
   settling?: Settling | undefined;
@@ -73,9 +75,9 @@ export function isLeftBehind(agent: Agent): boolean {
   return isOld(agent) && (agent.departure?.isLeftBehind ?? agent.hearsayMs !== undefined);
 }
 
-export function acceptsWrites(agent: Agent, nowMs: number): boolean {
+export function acceptsWrites(agent: Agent): boolean {
   if (agent.stage === "unaware") return agent.hearsayMs === undefined;
-  if (agent.departure !== undefined) return hasResumed(agent.departure, nowMs);
+  if (agent.departure !== undefined) return agent.hasResumed === true;
   return agent.stage === "settled" || agent.settling?.acceptsWrites === true;
 }
 
@@ -100,7 +102,14 @@ export function progressOf(agent: Agent, cluster: Cluster): PeerProgress {
 export function restart(agent: Agent, nowMs: number, stage: "restarting" | "dead" = "restarting"): void {
   // The note keeps the missing peers, but only if the agent exits in its turn. `advance` sets them again then.
   const forgotten = { departure: undefined, obstacle: undefined, downloadedMs: undefined, settling: undefined };
-  Object.assign(agent, forgotten, { stage, sinceMs: nowMs, peers: {}, hearsayMs: undefined, hasHeard: false });
+  Object.assign(agent, forgotten, {
+    stage,
+    sinceMs: nowMs,
+    peers: {},
+    hearsayMs: undefined,
+    hasHeard: false,
+    hasResumed: false,
+  });
   if (!cannotStart(agent)) agent.trouble = undefined;
 }
 
@@ -151,7 +160,8 @@ function depart(agent: Agent, cluster: Cluster, seen: ReadonlyMap<string, PeerPr
   const facts = { nowMs, place, peers, obstacle, isDownloading: isDownloading(agent, nowMs) };
   const departure = advanceDeparture(before, facts);
   agent.departure = departure;
-  if (departure.isLeftBehind || hasResumed(departure, nowMs)) agent.isMarked = true;
+  agent.hasResumed = hasResumed(departure, nowMs);
+  if (departure.isLeftBehind || agent.hasResumed) agent.isMarked = true;
   if (!isOwnTurn(departure, facts)) return;
   if (cannotStart(agent)) throw new Error("an agent exits for a start that is certain to fail");
   restart(agent, nowMs);

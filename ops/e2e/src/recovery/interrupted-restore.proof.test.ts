@@ -182,8 +182,12 @@ describe("a rollback in turns ends in one generation with the right rows", () =>
     const victim = await agentWithTurn(1, rollback);
     await victim.kill();
     for (const peer of fleet.peersOf(victim)) await untilStage(peer, rollback.generation, undefined);
+    expect(await command).toMatchObject({
+      status: 4,
+      stderr: expect.stringContaining(`${victim.name} does not respond`),
+    });
     await victim.start();
-    await outputOf(command);
+    await outputOf(fleet.patina(...rollback.args));
     await expectRolledBack(rollback);
   });
 });

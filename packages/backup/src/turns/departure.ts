@@ -1,5 +1,5 @@
 /** Decides what an agent does between reading a restore in the store and exiting for it. */
-import { isOverdue, type Place, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
+import { isOverdue, type Place, type Sightings, stands, TURN_LIMITS } from "./line.js";
 
 /** An unbroken series of failed attempts to prepare the next start, or to read the store. */
 export interface Obstacle {
@@ -31,16 +31,18 @@ export function isOutOfLine(obstacle: Obstacle | undefined, nowMs: number): bool
   return obstacle !== undefined && (!obstacle.isOutage || nowMs - obstacle.sinceMs >= TURN_LIMITS.outageMs);
 }
 
+/** Whether no polled peer serves, although the host of one is up. */
+function servesAlone({ place, peers }: DepartureFacts): boolean {
+  const polled = place.polled.map((node) => peers[node]?.progress);
+  return place.line.length > 0 && polled.includes("exited") && polled.every((it) => it === "exited" || it === "silent");
+}
+
 /**
- * Whether this agent is the last one that serves, and a peer has failed to start although its host is up. The cause may
- * be one that no check foresees, such as a broken installation, and may then be the same here.
+ * Whether this agent serves alone, and its peers have had their time to start. The cause may be one that no check
+ * foresees, such as a broken installation, and may then be the same here.
  */
-export function isLastServer({ nowMs, place, peers }: DepartureFacts): boolean {
-  const polled = place.polled.map((node) => peers[node]);
-  const isDown = (peer: Sighting | undefined): boolean => peer?.progress === "exited" || peer?.progress === "silent";
-  const hasFailedToStart = (peer: Sighting | undefined): boolean =>
-    peer?.progress === "exited" && isOverdue(peer, nowMs);
-  return place.line.length > 0 && polled.every(isDown) && polled.some(hasFailedToStart);
+export function isLastServer(facts: DepartureFacts): boolean {
+  return servesAlone(facts) && facts.place.polled.every((node) => isOverdue(facts.peers[node], facts.nowMs));
 }
 
 export function advanceDeparture(before: Departure, facts: DepartureFacts): Departure {
@@ -67,6 +69,7 @@ export function isOwnTurn({ linedUpMs, wasOutOfLine }: Departure, facts: Departu
   const { downloadMs, turnMs, reconnectMs, rejoinMs } = TURN_LIMITS;
   const { nowMs, place, peers, isDownloading, obstacle } = facts;
   if (linedUpMs === undefined || obstacle !== undefined) return false;
+  if (servesAlone(facts)) return false;
   const elapsedMs = nowMs - linedUpMs;
   if (elapsedMs >= downloadMs + place.ahead.length * turnMs) return true;
   if (isDownloading && elapsedMs < downloadMs) return false;

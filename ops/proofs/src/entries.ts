@@ -27,6 +27,7 @@ export const LONG_PROOFS: Readonly<Record<string, { readonly minutes?: number; r
   "ops/scenarios/src/single-faults/first-steps.proof.test.ts": { parts: 2 },
   "ops/scenarios/src/single-faults/table.proof.test.ts": { parts: 4 },
   "ops/scenarios/src/year/whole-year.proof.test.ts": { parts: 3, minutes: 10 },
+  "ops/sim/src/explore/checkpoints/whole-scopes.cpu.proof.test.ts": { parts: 6 },
   "ops/sim/src/run/new-seeds.proof.test.ts": { parts: 4 },
 };
 /** Durations vary, and an interrupted run has only measured a lower bound. */

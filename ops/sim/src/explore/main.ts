@@ -14,7 +14,7 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
 import { exploreCheckpoints } from "./checkpoints/explore-checkpoints.js";
-import { CHECKPOINT_SCOPES, isCheckpointScope } from "./checkpoints/model.js";
+import { CHECKPOINT_SCOPES, historiesOf, isCheckpointScope } from "./checkpoints/model.js";
 import { exploredCluster } from "./explored-cluster.js";
 import { exploredMoves, replayMoves } from "./moves/explored-moves.js";
 import { isMoveScope, MOVE_SCOPES, type MoveScopeName } from "./moves/scopes.js";
@@ -112,9 +112,11 @@ async function exploreStore(name: keyof typeof CHECKPOINT_SCOPES, seconds: numbe
   const untilMs = performance.now() + seconds * 1000;
   const scope = CHECKPOINT_SCOPES[name];
   say(`${name}: ${scope.about}`);
-  const { isWhole, states, problems } = await exploreCheckpoints(scope, { isOver: () => performance.now() > untilMs });
+  const { isWhole, passed, problems } = await exploreCheckpoints(historiesOf(scope), () => performance.now() > untilMs);
   say(
-    [`  ${isWhole ? "whole" : "out of time"}: ${states} states; ${problems.length} problems`, ...problems].join("\n  "),
+    [`  ${isWhole ? "whole" : "out of time"}: ${passed} states passed; ${problems.length} problems`, ...problems].join(
+      "\n  ",
+    ),
   );
   return problems.length === 0;
 }

@@ -1,8 +1,8 @@
-/** Short histories with checkpoints. `npm run explore` tries the scopes at their full length. */
+/** Short histories with checkpoints. `whole-scopes.cpu.proof.test.ts` searches the scopes to their full depth. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { exploreCheckpoints } from "./explore-checkpoints.js";
-import { CHECKPOINT_SCOPES } from "./model.js";
+import { CHECKPOINT_SCOPES, historiesOf } from "./model.js";
 
 test.each([
   "write 0 · checkpoint 0 · checkpoint 1",
@@ -13,13 +13,10 @@ test.each([
   "token 0 · revoke 1 · checkpoint 0 · checkpoint 1 · rollback",
   "revoke 1 · rollback · restore",
 ])("%s", async (history) => {
-  const only = history.split(" · ");
-  expect(await exploreCheckpoints(CHECKPOINT_SCOPES.branches, { only })).toMatchObject({
-    states: only.length,
-    problems: [],
-  });
+  expect(await exploreCheckpoints([history.split(" · ")])).toMatchObject({ passed: 1, problems: [] });
 });
 
 test("all first steps of a scope", async () => {
-  expect((await exploreCheckpoints({ ...CHECKPOINT_SCOPES.emptystart, stepsMax: sized(1, 2) })).problems).toEqual([]);
+  const histories = historiesOf({ ...CHECKPOINT_SCOPES.emptystart, stepsMax: sized(1, 2) });
+  expect(await exploreCheckpoints(histories)).toMatchObject({ passed: sized(9, 62), problems: [] });
 });

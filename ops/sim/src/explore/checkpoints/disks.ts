@@ -28,6 +28,7 @@ import { FIRST, partsOf } from "./model.js";
 const CLUSTER = "iad";
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const HOSTS = [0, 1];
+const NEW_HOST = 2;
 const ignore = (): void => undefined;
 
 let databases = 0;
@@ -53,6 +54,14 @@ export class Disks {
     return queryImage(this.#database(host), `SELECT id FROM t UNION SELECT id FROM ${TOKENS.rows} ORDER BY id`).map(
       String,
     );
+  }
+
+  /** The ids that a new host restores from the store. Its disk is removed again, so that later steps need not copy it. */
+  async idsAtNewHost(): Promise<string[]> {
+    await this.#start(NEW_HOST);
+    const ids = this.idsAt(NEW_HOST);
+    rmSync(this.#nodeDir(NEW_HOST), { recursive: true });
+    return ids;
   }
 
   async take(step: string, fact?: string): Promise<void> {

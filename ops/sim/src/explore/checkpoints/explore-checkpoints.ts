@@ -1,54 +1,56 @@
 /**
- * Tries every history of a scope with checkpoints. After each step, the hosts must have what the model says, and a new host must get all
- * that was checkpointed. States are directories, so the search goes depth first, and keeps only those of one history.
+ * Plays histories with checkpoints. After each step, the hosts must have what the model says, and a new host must get all that was
+ * checkpointed. States are directories, so only those of one history are kept, and the next history reuses the steps that it shares.
  */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
+import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { Disks } from "./disks.js";
-import { after, BEGINNING, checkpointed, type CheckpointScope, choicesOf, factOf, idsIn, type Model } from "./model.js";
-
-export interface CheckpointSearch {
-  readonly isOver?: () => boolean;
-  /** Plays only these steps. */
-  readonly only?: readonly string[];
-}
+import { after, BEGINNING, checkpointed, factOf, type History, idsIn, type Model } from "./model.js";
 
 export interface ExploredCheckpoints {
+  /** False if the time ran out. */
   readonly isWhole: boolean;
-  readonly states: number;
+  /** The histories that were played to their end without a problem. */
+  readonly passed: number;
   /** Each with its history, the shortest first. */
   readonly problems: readonly string[];
 }
 
-const NEW_HOST = 2;
+interface PlayedStep {
+  readonly step: string;
+  readonly model: Model;
+  readonly hasFailed: boolean;
+}
 
 export async function exploreCheckpoints(
-  scope: CheckpointScope,
-  { isOver = () => false, only }: CheckpointSearch = {},
+  histories: readonly History[],
+  isOver: () => boolean = () => false,
 ): Promise<ExploredCheckpoints> {
-  const root = mkdtempSync(join(tmpdir(), "patina-explore-"));
-  const seen = new Set<string>();
+  const root = mkdtempSync(join(SCRATCH_DIR, "patina-explore-"));
+  const dirAfter = (steps: number): string => join(root, String(steps));
+  const played: PlayedStep[] = [];
   const problems: string[] = [];
-  const visit = async (model: Model, history: readonly string[]): Promise<void> => {
-    const depth = history.length;
-    const dir = join(root, String(depth + 1));
-    for (const step of only?.slice(depth, depth + 1) ?? choicesOf(model, scope)) {
-      const next = after(model, step);
-      if (isOver() || seen.has(JSON.stringify(next))) continue;
-      seen.add(JSON.stringify(next));
-      rmSync(dir, { recursive: true, force: true });
-      cpSync(join(root, String(depth)), dir, { recursive: true });
-      const problem = await problemAfter(new Disks(dir), model, step).catch(messageOf);
-      if (problem === undefined) await visit(next, [...history, step]);
-      else problems.push(`${[...history, step].join(" · ")}: ${problem}`);
-    }
+  const play = async (step: string): Promise<void> => {
+    const [before, dir] = [played.at(-1)?.model ?? BEGINNING, dirAfter(played.length + 1)];
+    rmSync(dir, { recursive: true, force: true });
+    cpSync(dirAfter(played.length), dir, { recursive: true });
+    const problem = await problemAfter(new Disks(dir), before, step).catch(messageOf);
+    played.push({ step, model: after(before, step), hasFailed: problem !== undefined });
+    if (problem !== undefined) problems.push(`${played.map((it) => it.step).join(" · ")}: ${problem}`);
   };
+  const isSound = (): boolean => played.every(({ hasFailed }) => !hasFailed);
+  let passed = 0;
   try {
-    await new Disks(join(root, "0")).begin();
-    await visit(BEGINNING, []);
-    return { isWhole: !isOver(), states: seen.size, problems: problems.sort((a, b) => a.length - b.length) };
+    await new Disks(dirAfter(0)).begin();
+    for (const history of histories) {
+      if (isOver()) break;
+      while (played.some(({ step }, n) => step !== history[n])) played.pop();
+      for (const step of history.slice(played.length)) if (isSound()) await play(step);
+      if (isSound()) passed++;
+    }
+    return { isWhole: !isOver(), passed, problems: problems.sort((a, b) => a.length - b.length) };
   } finally {
     rmSync(root, { recursive: true, force: true });
   }
@@ -57,14 +59,12 @@ export async function exploreCheckpoints(
 async function problemAfter(disks: Disks, before: Model, step: string): Promise<string | undefined> {
   await disks.take(step, factOf(before, step));
   const model = after(before, step);
-  const expected = [...model.hosts];
-  if (model.stored !== before.stored) {
-    await disks.take(`lose ${NEW_HOST}`);
-    expected.push(checkpointed(model));
-  }
-  for (const [host, facts] of expected.entries()) {
-    const [has, needs] = [disks.idsAt(host).join(" "), idsIn(facts).join(" ")];
-    if (has !== needs) return `host ${host} has "${has}", not "${needs}"`;
+  const compared = model.hosts.map((facts, host) => ({ who: `host ${host}`, ids: disks.idsAt(host), facts }));
+  if (model.stored !== before.stored)
+    compared.push({ who: "a new host", ids: await disks.idsAtNewHost(), facts: checkpointed(model) });
+  for (const { who, ids, facts } of compared) {
+    const [has, needs] = [ids.join(" "), idsIn(facts).join(" ")];
+    if (has !== needs) return `${who} has "${has}", not "${needs}"`;
   }
   return undefined;
 }

@@ -6,6 +6,7 @@
 import { must } from "@patina/base";
 
 type Facts = readonly string[];
+export type History = readonly string[];
 
 export interface Model {
   readonly hosts: readonly Facts[];
@@ -28,23 +29,23 @@ export const CHECKPOINT_SCOPES = {
   branches: {
     about: "checkpoints on both sides of a cut, and lost disks",
     limits: { write: 2, delete: 1, checkpoint: 3, meet: 1, lose: 1 },
-    stepsMax: 4,
+    stepsMax: 8,
   },
   longcut: {
     about: "both sides of a cut delete rows, forget that, and take checkpoints",
     begin: ["delete 0", "delete 1", "forget 0"],
     limits: { forget: 2, write: 1, checkpoint: 2, lose: 1, restore: 1 },
-    stepsMax: 7,
+    stepsMax: 9,
   },
   emptystart: {
     about: "a host that starts empty and takes checkpoints, and a restore",
     limits: { empty: 1, write: 1, delete: 1, checkpoint: 2, restore: 1 },
-    stepsMax: 4,
+    stepsMax: 6,
   },
   access: {
     about: "tokens and revocations on both sides of a cut, a restore and a rollback",
     limits: { token: 1, revoke: 1, delete: 1, checkpoint: 2, restore: 1, rollback: 1 },
-    stepsMax: 4,
+    stepsMax: 7,
   },
 } as const satisfies Record<string, CheckpointScope>;
 
@@ -91,12 +92,32 @@ export function factOf(model: Model, step: string): string | undefined {
   return (verb === "delete" || verb === "revoke") && id !== undefined ? `-${id}` : undefined;
 }
 
-export function choicesOf(model: Model, { begin = [], limits, stepsMax }: CheckpointScope): string[] {
+function choicesOf(model: Model, { begin = [], limits, stepsMax }: CheckpointScope): string[] {
   const steps = model.spent.length;
   if (steps >= stepsMax) return [];
   if (steps < begin.length) return begin.slice(steps, steps + 1);
   const verbs = Object.entries(limits).flatMap(([verb, limit]) => (timesOf(model, verb) < limit ? [verb] : []));
   return verbs.flatMap((verb) => (OF_BOTH.includes(verb) ? [verb] : [`${verb} 0`, `${verb} 1`]));
+}
+
+/**
+ * One history for each state of the model that the scope can reach. They are in depth-first order, so each history adds one step to an
+ * earlier one.
+ */
+export function historiesOf(scope: CheckpointScope): History[] {
+  const byState = new Map<string, History>();
+  const visit = (model: Model, history: History): void => {
+    for (const step of choicesOf(model, scope)) {
+      const next = after(model, step);
+      const state = JSON.stringify(next);
+      if (byState.has(state)) continue;
+      const longer = [...history, step];
+      byState.set(state, longer);
+      visit(next, longer);
+    }
+  };
+  visit(BEGINNING, []);
+  return [...byState.values()];
 }
 
 export function after(model: Model, step: string): Model {

@@ -194,6 +194,10 @@ export function finishedKey(cluster: string, generation: number): string {
   return `${clusterPrefix(cluster)}finished/${String(generation).padStart(10, "0")}.json`;
 }
 
+export function isFinishedKey(key: string): boolean {
+  return /\/finished\/\d{10}\.json$/.test(key);
+}
+
 export function noticePrefix(cluster: string): string {
   return `${clusterPrefix(cluster)}revoked/`;
 }

@@ -2,14 +2,16 @@
  * Wraps an object store, and fails requests once the fleet has moved its backups to another store. `patina fleet
  * move-store` leaves a "move marker" in the old store, in the folder `sealing/`. That folder holds the store's
  * encryption key, so every process lists it before using the store. The wrapper finds the marker in that listing, and
- * ordinary requests need no check of their own. Only a restore's records are checked on every read and write.
+ * ordinary requests need no check of their own. Only the writes that a move must not miss are followed by a check, and a
+ * restore's records are checked on every read too.
  *
  * A cluster that moves alone leaves its marker in its own folder, which the wrapper lists at the same moments.
  */
-import { generationOfKey } from "../manifest/keys.js";
+import { generationOfKey, isFinishedKey, manifestIdOf, partsOfId } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/stored-key-records.js";
 import { readIncomingMove, readMoveMarker, movedError, unfinishedMoveError } from "./move-records.js";
+import { isCopiedRecord } from "./store-copy.js";
 
 /**
  * Whether the key names the numbered record with which an operator's restore commits. Every read and write of such a
@@ -19,12 +21,27 @@ function isRestoreRecord(key: string): boolean {
   return generationOfKey(key) !== undefined;
 }
 
+/**
+ * Whether a write must fail if a move may have missed it. That holds for all records that a move copies, except:
+ *
+ * - Deltas, whose cost the listings would double. The move pauses the agents that take them instead.
+ * - The note that a restore has finished. After an error, the operator would run the command again, and restore a
+ *   second time if the note had been copied after all.
+ */
+function mustReachNewStore(key: string): boolean {
+  const id = manifestIdOf(key);
+  const isDelta = id !== undefined && partsOfId(id)?.level !== "base";
+  return isCopiedRecord(key) && !isDelta && !isFinishedKey(key);
+}
+
 export class MoveCheckingObjectStore implements ObjectStore {
   readonly url: string;
   readonly #inner: ObjectStore;
   readonly #cluster: string | undefined;
   /** Whether the latest check found a move marker. */
   #isMoved = false;
+  /** How many checks have found a marker. */
+  #sightings = 0;
 
   constructor(inner: ObjectStore, cluster?: string) {
     this.#cluster = cluster;
@@ -33,17 +50,12 @@ export class MoveCheckingObjectStore implements ObjectStore {
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
-    if (!isRestoreRecord(key)) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
-    await this.#listSealingOrThrowIfMoved();
-    // If this store is the destination of an unfinished move, a record with the same number may still arrive from the
-    // old store.
-    const arrival = await readIncomingMove(this.#inner);
-    if (arrival.state === "begun") throw unfinishedMoveError(this, arrival);
-    const outcome = await this.#inner.putIfAbsent(key, bytes);
+    if (isRestoreRecord(key)) await this.#assertNoMove();
+    const outcome = await (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
     // A move may have begun during the write. A move writes its marker first, and then lists the records to copy. If
     // there is still no marker, any move will copy this record. If there is a marker, the move may have missed the
-    // record, so the restore must fail.
-    await this.#listSealingOrThrowIfMoved();
+    // record, so the write must fail.
+    if (mustReachNewStore(key)) await this.#listSealingOrThrowIfMoved();
     return outcome;
   }
 
@@ -78,6 +90,14 @@ export class MoveCheckingObjectStore implements ObjectStore {
     return this.#inner.contentName(sha256);
   }
 
+  /** Throws if the fleet has left this store, or has not finished moving to it. */
+  async #assertNoMove(): Promise<void> {
+    await this.#listSealingOrThrowIfMoved();
+    // During a move to this store, a restore's record with the same number may still arrive from the old store.
+    const arrival = await readIncomingMove(this.#inner);
+    if (arrival.state === "begun") throw unfinishedMoveError(this, arrival);
+  }
+
   /**
    * Returns the wrapped store, or throws if a marker was seen earlier and is still there. It looks again because an
    * operator may have deleted a false marker.
@@ -89,10 +109,16 @@ export class MoveCheckingObjectStore implements ObjectStore {
 
   /** Lists `sealing/`, and throws `object-store-moved` if there is a move marker. */
   async #listSealingOrThrowIfMoved(): Promise<StoredObject[]> {
+    const sightingsBefore = this.#sightings;
     const listed = await this.#inner.list(SEALING);
     const marker = await readMoveMarker(this.#inner, this.#cluster, listed);
-    this.#isMoved = marker !== undefined;
-    if (marker !== undefined) throw movedError(this, marker);
+    if (marker !== undefined) {
+      this.#isMoved = true;
+      this.#sightings++;
+      throw movedError(this, marker);
+    }
+    // A slow listing from before the marker must not let a paused agent write again.
+    if (this.#sightings === sightingsBefore) this.#isMoved = false;
     return listed;
   }
 }

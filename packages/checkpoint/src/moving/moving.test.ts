@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { guardWrites } from "../guarded-object-store.js";
 import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { readLatestGenerationRecord, openGeneration } from "../manifest/generation.js";
-import { manifestKey, noticeKey, pinKey, trashKey } from "../manifest/keys.js";
+import { finishedKey, manifestKey, noticeKey, ownerKey, pinKey, trashKey } from "../manifest/keys.js";
 import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { ObjectStore } from "../object-store.js";
@@ -25,6 +25,7 @@ type Mode = KeyRing["mode"] | "plain";
 
 const OPENING = { floor: "1", generation: 1, parent: 0, reason: "test", atMs: 1, by: "ann" };
 const MOVED = { code: "object-store-moved", message: expect.stringContaining("memory:next") };
+const RECORD = Buffer.from('{"fmt":1}');
 let scratch = "";
 beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), "patina-moving-"));
@@ -144,6 +145,35 @@ describe.each(["plain", "encrypted"] as const)("a %s store that is marked as mov
     const overtaken = open(guardWrites(bucket, async () => markMoved(bucket, "memory:next")));
     await expect(openGeneration(overtaken, "iad", { ...OPENING, generation: 2 })).rejects.toMatchObject(MOVED);
   });
+
+  test("fails the write of a base or a lasting record by a process that came before the mark", async () => {
+    const { bucket, open, manifest } = await filled(mode);
+    const lasting = [manifestKey("iad", manifest.id), ownerKey("iad", 1), noticeKey("iad", "a".repeat(32))];
+    const writers = lasting.map((key) => ({ key, objects: open() }));
+    const other = open();
+    for (const objects of [other, ...writers.map((it) => it.objects)]) await listCheckpoints(objects, "iad");
+    await markMoved(bucket, "memory:next");
+    for (const { key, objects } of writers)
+      await expect(objects.putIfAbsent(key, RECORD), key).rejects.toMatchObject(MOVED);
+    expect(await other.putIfAbsent(finishedKey("iad", 1), RECORD)).toBe("created");
+  });
+});
+
+test("a slow listing from before the mark does not make a process forget the mark", async () => {
+  const { bucket } = storeOf("plain");
+  let listings = 0;
+  const objects: ObjectStore = new MoveCheckingObjectStore({
+    ...guardWrites(bucket, async () => undefined),
+    async list(prefix) {
+      const listed = await bucket.list(prefix);
+      if (++listings > 1) return listed;
+      await markMoved(bucket, "memory:next");
+      await expect(objects.list("sealing/")).rejects.toMatchObject(MOVED);
+      return listed;
+    },
+  });
+  expect(await objects.list("sealing/")).toEqual([]);
+  await expect(objects.putIfAbsent(trashKey("iad", 1, "run"), RECORD)).rejects.toMatchObject(MOVED);
 });
 
 test.each(["plain", "encrypted"] as const)(
@@ -199,7 +229,7 @@ test("a copy leaves out trash lists, pins and damaged revocation notices", async
   const { objects, bucket, manifest } = await filled("signed");
   const notice = noticeKey("iad", "a".repeat(32));
   const keys = [trashKey("iad", 1, "run"), pinKey("iad", manifest.id, 0), notice];
-  for (const key of keys) await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+  for (const key of keys) await objects.putIfAbsent(key, RECORD);
   await cut(bucket, notice);
   const target = storeOf("signed").open();
   const copy = new StoreCopy(objects, target);

@@ -31,6 +31,11 @@ const TRUSTED_IF_SIGNED = /^v1\/[^/]+\/(revoked|v)\//;
 /** The placeholder for any other record that fails authentication in the old store. */
 const DAMAGE_PLACEHOLDER = Buffer.from("This record was damaged in the former store.");
 
+/** Whether a move copies the object if it finds the key in a listing. Chunks are copied with their manifests instead. */
+export function isCopiedRecord(key: string): boolean {
+  return key.startsWith("v1/") && !CONTENT_NAMED.test(key) && !LEFT_BEHIND.test(key);
+}
+
 export interface Copied {
   readonly checkpoints: number;
   readonly bytes: number;
@@ -72,11 +77,10 @@ export class StoreCopy {
   async copyMissing(onProgress: (done: number, total: number) => void = () => undefined): Promise<void> {
     this.#startedChunkCopies.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
     const present = new Set((await this.#to.list(this.#prefix)).map(({ key }) => key));
-    // Chunks (`CONTENT_NAMED`) are left out here, because they are copied together with their manifests.
     const keysToCopy = (await this.#from.list(this.#prefix))
       .map(({ key }) => key)
       .filter((key) => !this.#except.includes(clusterOfKey(key) ?? ""))
-      .filter((key) => !present.has(key) && !CONTENT_NAMED.test(key) && !LEFT_BEHIND.test(key));
+      .filter((key) => !present.has(key) && isCopiedRecord(key));
     let done = 0;
     // Copy the manifests first, because the other records refer to checkpoints.
     const manifestKeys = keysToCopy.filter((key) => manifestIdOf(key) !== undefined);

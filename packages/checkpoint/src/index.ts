@@ -50,9 +50,10 @@ export {
   type CurrentGeneration,
 } from "./manifest/current-generation.js";
 export {
-  CONTENT_NAMED,
+  clusterOfKey,
   finishedKey,
   generationKey,
+  generationOfKey,
   type Level,
   LEVELS,
   manifestIdOf,
@@ -64,7 +65,7 @@ export {
 } from "./manifest/keys.js";
 export { DEFAULT_LIMITS } from "./limits.js";
 export { manifestHoldings } from "./manifest/holdings-text.js";
-export { type CheckpointFacts, chunkKeyOf, type Manifest } from "./manifest/manifest.js";
+export { type CheckpointFacts, chunkKeyOf, type Manifest, parseManifest } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
 export type { ObjectStore } from "./object-store.js";
 export {

@@ -3,12 +3,20 @@
  * so `patina fleet move-store` can switch them to another store without restarting the agent.
  */
 import { AppError } from "@patina/base";
-import { type CheckpointStore, CONTENT_NAMED, manifestIdOf, type ObjectStore } from "@patina/checkpoint";
+import {
+  type CheckpointStore,
+  chunkKeyOf,
+  clusterOfKey,
+  manifestIdOf,
+  manifestKey,
+  type ObjectStore,
+  parseManifest,
+} from "@patina/checkpoint";
 
 export class SwitchingStore implements CheckpointStore {
   #currentStore: CheckpointStore;
-  /** The URL of the store that received the last data chunk. */
-  #uploadedTo: string | undefined;
+  /** True from a move until the next checkpoint. An agent's deltas do not overlap, so only one can straddle a move. */
+  #hasJustMoved = false;
   readonly #writes = new Set<Promise<unknown>>();
   readonly #onMissing: () => void;
 
@@ -30,6 +38,7 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   switchTo(next: CheckpointStore): void {
+    this.#hasJustMoved ||= next.url !== this.url;
     this.#currentStore = next;
   }
 
@@ -38,10 +47,9 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
-    // `CONTENT_NAMED` matches the keys of data chunks, which a checkpoint uploads before its manifest.
-    if (CONTENT_NAMED.test(key)) this.#uploadedTo = this.url;
-    else if (manifestIdOf(key) !== undefined) this.#refuseSplitCheckpoint();
-    const write = this.#currentStore.putIfAbsent(key, bytes);
+    const id = this.#hasJustMoved ? manifestIdOf(key) : undefined;
+    const write =
+      id === undefined ? this.#currentStore.putIfAbsent(key, bytes) : this.#publishIfComplete(key, id, bytes);
     this.#writes.add(write);
     return write.finally(() => this.#writes.delete(write));
   }
@@ -77,15 +85,22 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   /**
-   * Throws if the store was switched between a checkpoint's last chunk and its manifest. The manifest would then be in
-   * the new store, but its chunks only in the old store, because a move copies only finished checkpoints.
+   * Publishes a checkpoint that may have begun in the former store, unless the current store lacks a part of it. A move
+   * copies only finished checkpoints, and misses the newest if the agent was not paused. Later deltas would build on the
+   * incomplete checkpoint, and could not be restored either.
    */
-  #refuseSplitCheckpoint(): void {
-    const uploadedTo = this.#uploadedTo ?? this.url;
-    this.#uploadedTo = undefined;
-    if (uploadedTo === this.url) return;
-    throw new AppError("object-store-moved", `the agent left ${uploadedTo} while it took a checkpoint there`, {
-      hint: "The next checkpoint has the same changes.",
-    });
+  async #publishIfComplete(key: string, id: string, bytes: Uint8Array): Promise<"created" | "exists"> {
+    const store = this.#currentStore;
+    const { cluster, parent, content } = parseManifest(clusterOfKey(key) ?? "", id, bytes);
+    const chunkKeys = content.chunks.map((chunk) => chunkKeyOf(store, cluster, chunk));
+    for (const part of parent === null ? chunkKeys : [manifestKey(cluster, parent), ...chunkKeys]) {
+      if ((await store.head(part)) !== undefined) continue;
+      throw new AppError("object-store-moved", `the agent switched to ${store.url} while it took a checkpoint`, {
+        hint: "The next checkpoint has the same changes.",
+        details: { object: part },
+      });
+    }
+    if (store === this.#currentStore) this.#hasJustMoved = false;
+    return store.putIfAbsent(key, bytes);
   }
 }

@@ -8,6 +8,7 @@ import { AppError } from "@patina/base";
 import { readIncomingMove, readMoveMarker, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, isSameStore } from "@patina/operator";
 import { readOnly } from "./checkpoint-store.js";
+import { explainLateMove } from "./late-move.js";
 import { claimStoreOrThrow } from "./preconditions.js";
 import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
@@ -38,7 +39,7 @@ export async function openFleetStore(
   const opened = await openStore(await locateFleetStore(fleet, cluster, patience), { patience });
   if (change === undefined) return opened;
   const { work, claimant, running, isDryRun = false } = change;
-  const objects = isDryRun ? readOnly(opened, cluster) : opened;
+  const objects = isDryRun ? readOnly(opened, cluster) : explainLateMove(opened, cluster);
   const isRealRestore = work === "restore" && !isDryRun;
 
   // Check that the running agents use this store. Otherwise they would never see the restore.

@@ -8,6 +8,7 @@ const RESTORE = `${CHECKPOINT}/restoring/restore.sized.slow.test.ts`;
 const SEALING = `${CHECKPOINT}/sealing/sealing.test.ts`;
 const TAKING = `${CHECKPOINT}/checkpoint.test.ts`;
 const HISTORIES = "ops/sim/src/explore/checkpoints/checkpoints.sized.cpu.slow.test.ts";
+const MOVE_RACES = "packages/restore/src/store/move-races.sized.cpu.slow.test.ts";
 const STARTING = "packages/backup/src/restoring/prepare-data-dir.slow.test.ts";
 const DIRECTORY = `${CHECKPOINT}/file/shared-directory.slow.test.ts`;
 const FENCE = `${STORE}/log/generation-fence.test.ts`;
@@ -244,6 +245,30 @@ export const PLANTED_CHECKPOINTS = [
     from: "clusterPrefix(only)",
     to: '"v1/"',
     test: "packages/checkpoint/src/moving/moving.test.ts",
+  },
+  {
+    name: "store move: a pause does not wait for the agent's writes",
+    file: "packages/backup/src/store/agent-store.ts",
+    from: "await this.#switching.waitForPendingWrites();",
+    to: "",
+    test: MOVE_RACES,
+    complaint: /an acknowledged checkpoint is lost/,
+  },
+  {
+    name: "store move: a base is acknowledged after the last pass",
+    file: "packages/checkpoint/src/moving/move-checking-object-store.ts",
+    from: '?.level !== "base"',
+    to: " !== undefined",
+    test: MOVE_RACES,
+    complaint: /an acknowledged checkpoint is lost/,
+  },
+  {
+    name: "store move: a delta's parent stays in the old store",
+    file: "packages/backup/src/store/switching-store.ts",
+    from: "[manifestKey(cluster, parent), ...chunkKeys]",
+    to: "[manifestKey(cluster, parent), ...chunkKeys].slice(1)",
+    test: MOVE_RACES,
+    complaint: /a checkpoint cannot be restored/,
   },
   {
     name: "a cluster that is down follows another cluster's move",

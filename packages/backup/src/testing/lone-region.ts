@@ -38,6 +38,7 @@ import type * as Built from "../taking/delta-thread.js";
 import { Divergence } from "../taking/divergence.js";
 import { DueCheckpoints } from "../taking/due-checkpoints.js";
 import { CheckpointWriter } from "../taking/taking.js";
+import type { CheckpointWriterOptions } from "../taking/writer-options.js";
 
 /** The built file, since it starts a thread from a built file. */
 const { DeltaThread } = (await import(
@@ -176,6 +177,7 @@ export class Member {
   readonly database: ReplicatedDatabase;
   readonly #deltas: Built.DeltaThread;
   readonly #taking: CheckpointWriter;
+  readonly #writerOptions: (objects: ObjectStore, openForBase: () => Promise<ObjectStore>) => CheckpointWriterOptions;
   readonly #due: DueCheckpoints;
   readonly #maintenance: CheckpointMaintenance;
   readonly #clock: StoreClock;
@@ -186,10 +188,15 @@ export class Member {
     const database = new ReplicatedDatabase({ path: databasePath, cluster, node, newDbId, schemaSql: SCHEMA });
     const deltas = new DeltaThread(databasePath);
     const clock = new StoreClock(objects, () => region.nowMs);
-    const taking = new CheckpointWriter({
-      ...{ objects, database, deltas, nodeDir, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
-      takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
+    this.#writerOptions = (store, openForBase) => ({
+      ...{ objects: store, database, deltas, nodeDir, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
+      takeBase: async (request) =>
+        takeBase(await openForBase(), { ...request, databasePath, store: "", keyFile: undefined }),
       divergence: new Divergence(() => region.nowMs),
+      onVanished: ignore,
+    });
+    const taking = new CheckpointWriter({
+      ...this.#writerOptions(objects, async () => objects),
       beforeTaking: async () => this.lostWrites.ensureChecked(),
       onVanished: () => this.lostWrites.reset(),
     });
@@ -251,6 +258,14 @@ export class Member {
     if (typeof taken === "string") throw new Error(`no delta: ${taken}`);
     this.#noteTaken(taken);
     return taken;
+  }
+
+  /**
+   * A writer of this member's data to another store. It announces nothing, so the member stays as it is. `openForBase` stands
+   * for the child process, which opens the store itself.
+   */
+  writerTo(objects: ObjectStore, openForBase: () => Promise<ObjectStore>): CheckpointWriter {
+    return new CheckpointWriter(this.#writerOptions(objects, openForBase));
   }
 
   /** After that time, tests and checks the backup if that is due. */

@@ -1,5 +1,6 @@
 /** What agents serve and refuse while they switch to restored data in turns. */
 import { setTimeout as delay } from "node:timers/promises";
+import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -20,11 +21,11 @@ async function lookUp(host: Host, app: string): Promise<string> {
 }
 
 /** Looks the apps up until `work` ends. Returns the distinct results, and the most hosts that were down together. */
-async function lookupsDuring(hosts: readonly Host[], work: Promise<unknown>) {
+async function lookupsDuring(hosts: readonly Host[], work: Promise<unknown>, apps = APPS) {
   const results = new Set<string>();
   let downMax = 0;
   do {
-    const round = await Promise.all(hosts.map(async (host) => Promise.all(APPS.map(async (app) => lookUp(host, app)))));
+    const round = await Promise.all(hosts.map(async (host) => Promise.all(apps.map(async (app) => lookUp(host, app)))));
     downMax = Math.max(downMax, round.filter((it) => it.includes("down")).length);
     for (const result of round.flat()) results.add(result);
   } while (await Promise.race([work.then(() => false), delay(SAMPLE_MS, true)]));
@@ -97,7 +98,7 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
   test("a waiting agent refuses rows, keeps a revocation, and goes on without a dead agent", async () => {
     const [second, last] = [await workerInTurn(fleet, 1), await workerInTurn(fleet, 2)];
     const { generation } = (await last.client.call(API.getDigest)).cluster;
-    const rollingBack = rollBack();
+    const failure = rollBack().catch(messageOf);
     await until("the last agent waits", async () => (await last.client.call(API.getReadiness)).restore === "waiting");
     await second.kill();
     await expect(last.client.transact(["DELETE FROM machines"])).rejects.toMatchObject({ code: "not-ready" });
@@ -110,10 +111,13 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
         .poll(async () => (await last.client.call(API.getDigest)).cluster.generation, { timeout: 120_000 })
         .toBe(generation + 1);
     };
-    const { results } = await lookupsDuring([last], untilSwitched());
+    // The dead agent's app loses its traffic once that agent has missed its turn.
+    const running = APPS.filter((app) => app !== `at-${second.name}`);
+    const { results } = await lookupsDuring([last], untilSwitched(), running);
     expect(results.filter((it) => it !== "unknown")).toEqual(["down", "found passing"]);
+    expect(await failure).toContain(`${second.name} does not respond`);
     await second.start();
-    await rollingBack;
+    await rollBack();
     await fleet.untilEqual("iad");
     expect(JSON.stringify(await second.client.call(API.listRevocations))).toContain(id);
     await untilListed(fleet);

@@ -185,7 +185,8 @@ function checkWrites(world: World): void {
 }
 
 function checkEnd({ agents, faults, resumedMs, hasCommand }: World): void {
-  const isStuck = (it: Agent): boolean => it.stage === "dead" || it.trouble === "wedge" || needsRepair(it);
+  const isStuck = (it: Agent): boolean =>
+    it.stage === "dead" || it.trouble === "wedge" || needsRepair(it) || isRetryHanging(it);
   // The last agent that serves waits for a peer that has failed to start.
   const isAwaitingRepair = agents.filter((it) => isOld(it) || isNew(it)).length === 1 && agents.some(needsRepair);
   if (!isAwaitingRepair && agents.some((it) => it.stage !== "settled" && !isStuck(it)))
@@ -196,6 +197,11 @@ function checkEnd({ agents, faults, resumedMs, hasCommand }: World): void {
     (hasCommand ? agents.length * TICK_MS : STORE_POLL_MS) + Math.min(agents.length, TURN_LIMITS.lineLength) * TURN_MS;
   if (resumedMs > usualMs + faults.length * TURN_LIMITS.turnMs)
     throw new Error("a dead agent is awaited more than once");
+}
+
+/** A blocked agent lines up only after a whole download, and keeps serving until then. */
+function isRetryHanging({ trouble, obstacle }: Agent): boolean {
+  return trouble === "hang" && obstacle !== undefined;
 }
 
 function isUntold({ stage, hasHeard }: Agent): boolean {

@@ -20,6 +20,11 @@ interface Exception {
 
 const EXCEPTIONS: readonly Exception[] = [
   {
+    why: "It only tests whether an empty directory can be created, and removes it again.",
+    may: ["mkdtemp", "rmdir"],
+    paths: ["packages/backup/src/restoring/next-start.ts"],
+  },
+  {
     why: "These are the durable helpers.",
     may: CHANGING,
     paths: [

@@ -9,8 +9,8 @@ const OWNERS = /^packages\/(replication|database)\/|^packages\/base\/src\/replic
 /** Each raw signal, as `owner.property`, with the files that need it for something other than trusting the replica. */
 const SIGNALS: readonly (readonly [signal: RegExp, readers?: RegExp])[] = [
   [/\.hasSynced$|freshness\.(isStuck|isUneven)$|database\.isComplete$/],
-  // They compare the two sides of an event.
-  [/freshness\.staleSinceMs$/, /\/(telemetry\/src\/log|worker-view)\.ts$/],
+  // They compare the two sides of an event, or emit it.
+  [/freshness\.staleSinceMs$/, /\/(telemetry\/src\/log|worker-view|restore-turns)\.ts$/],
   // They skip a write that would fail, or explain why it did.
   [/\.refusesWrites$/, /\/(database-upkeep|own-registrars|lease-findings)\.ts$/],
   // One supplies the signal, and the other times the outage.

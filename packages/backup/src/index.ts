@@ -14,7 +14,30 @@
  *   rewrite/       applies the row changes that an operator's undo sends to this agent
  *   salvage/       lists the rows that this agent saved before a restore replaced them
  */
-export * from "./turns/index.js";
+export {
+  advanceDeparture,
+  type Departure,
+  type DepartureFacts,
+  hasResumed,
+  isLastServer,
+  isOutOfLine,
+  isOwnTurn,
+  type Obstacle,
+  retryPauseMs,
+} from "./turns/departure.js";
+export { judgeHearsay } from "./turns/hearsay.js";
+export {
+  isOverdue,
+  type PeerProgress,
+  type Place,
+  placeOf,
+  sighted,
+  type Sighting,
+  type Sightings,
+  stands,
+  TURN_LIMITS,
+} from "./turns/line.js";
+export { advanceSettling, beginSettling, canCombine, type Outstanding, type Settling } from "./turns/settling.js";
 export { Checkpoints } from "./checkpoints.js";
 export { checkpointConfigSchema } from "./config.js";
 export { removeLeftovers } from "./drill/drill-runner.js";

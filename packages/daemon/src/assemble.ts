@@ -18,7 +18,7 @@ import { createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";
 import { Access } from "./access/access.js";
 import type { AgentDriver } from "./agent-driver.js";
-import { loadNextConfig } from "./config/next-config.js";
+import { loadNextConfig } from "./next-config.js";
 import { openData, prepareForWrites } from "./disk/open-data.js";
 import { BlackBox } from "./membership/black-box.js";
 import { Maintenance } from "./maintenance/maintenance.js";

@@ -7,7 +7,7 @@
  * members and the freshness that the rest of the agent sees.
  */
 import { markLeftBehind, type PendingSwitch, type Restored, TURN_LIMITS, unmarkLeftBehind } from "@patina/backup";
-import { AppError, must } from "@patina/base";
+import { AppError, isUpFor, must } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { type AgentEvent, FRESH, type Freshness, memberOf } from "@patina/replication";
 import { monotonicMs, systemNow } from "@patina/system";
@@ -97,7 +97,7 @@ export class RestoreTurns {
   }
 
   get isAwaitingPeers(): boolean {
-    return this.#arriving?.refusesWrites === true;
+    return this.#arriving?.isAwaitingPeers === true;
   }
 
   get isUnrepaired(): boolean {
@@ -126,7 +126,7 @@ export class RestoreTurns {
     if (this.#presumed.size === 0) return members;
     const byNode = new Map([...this.#presumed, ...members.map((it) => [it.nodeId, it] as const)]);
     return [...byNode.values()]
-      .map((it): Member => (this.#presumed.get(it.nodeId)?.state === "alive" ? { ...it, state: "alive" } : it))
+      .map((it): Member => (isPresumedAlive(this.#presumed.get(it.nodeId)) ? { ...it, state: "alive" } : it))
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   }
 
@@ -248,14 +248,14 @@ export class RestoreTurns {
     const { alive = [], dead = [] } = stage?.presumed ?? {};
     const before = this.#presumed;
     // A lost peer stays dead after the settling. Otherwise it would count as unheard, and get its traffic back.
-    const lost = [...dead, ...[...before.values()].filter(({ state }) => state === "dead")];
+    const lost = [...dead, ...[...before.values()].filter((it) => !isPresumedAlive(it))];
     this.#presumed = new Map();
     for (const it of lost) if (!gossip.has(it.nodeId)) this.#presumed.set(it.nodeId, { ...it, state: "dead" });
     for (const it of alive) this.#presumed.set(it.nodeId, { ...it, state: "alive" });
 
     for (const [node, presumed] of new Map([...before, ...this.#presumed])) {
       const stateBy = (it: ReadonlyMap<string, Member>): Member["state"] | undefined =>
-        it.get(node)?.state === "alive" ? "alive" : (gossip.get(node) ?? it.get(node))?.state;
+        isPresumedAlive(it.get(node)) ? "alive" : (gossip.get(node) ?? it.get(node))?.state;
       const [previous, state] = [stateBy(before), stateBy(this.#presumed)];
       if (state === previous || previous === undefined) continue;
       emit({ kind: "member", member: { ...(gossip.get(node) ?? presumed), state: state ?? "dead" }, previous });
@@ -272,6 +272,10 @@ export class RestoreTurns {
       this.#context?.log.warn({ err }, "cannot note whether this agent has missed a restore");
     }
   }
+}
+
+function isPresumedAlive(presumed: Member | undefined): boolean {
+  return isUpFor("work", presumed?.state);
 }
 
 /** The error for a write that a restore forbids. */

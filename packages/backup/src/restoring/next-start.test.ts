@@ -1,3 +1,4 @@
+/** Which faults on a host are known to make an agent's next start fail. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

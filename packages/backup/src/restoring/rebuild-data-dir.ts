@@ -30,7 +30,7 @@ import {
 } from "@patina/database";
 import { newNodeId } from "@patina/system";
 import { settleLeases } from "../salvage/leases.js";
-import { type OldData, saveRevertedRows } from "../salvage/reverted-rows.js";
+import { type OldData, saveRevertedRows } from "./reverted-rows.js";
 import { salvageReadable } from "../salvage/salvage-readable.js";
 import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.js";
 import type { Say, StartOptions } from "./start-options.js";

@@ -30,8 +30,8 @@ import {
 } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { whyUnreachable } from "@patina/system";
-import { findMissedCommit } from "../salvage/late-rows.js";
-import { type OldData, saveRevertedRows } from "../salvage/reverted-rows.js";
+import { findMissedCommit } from "./late-rows.js";
+import { type OldData, saveRevertedRows } from "./reverted-rows.js";
 import { OWN_FILES, quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.js";
 import type { StartOptions } from "./start-options.js";
 import { tipOf, TrustedChainSearch } from "./trust.js";

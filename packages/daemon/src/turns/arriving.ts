@@ -70,7 +70,7 @@ export class Arriving {
   }
 
   /** This also stops the leases' clock, which must not run before their holders can reconnect. */
-  get refusesWrites(): boolean {
+  get isAwaitingPeers(): boolean {
     return this.#refusesWritesAtFirst && this.#resumedMs === undefined;
   }
 

@@ -12,7 +12,7 @@ export function explainLateMove(objects: ObjectStore, cluster: string): ObjectSt
   const explain = (thrown: unknown): never => {
     if (progress === undefined || !(thrown instanceof AppError) || thrown.code !== "object-store-moved") throw thrown;
     throw new AppError(thrown.code, `${progress}, but ${thrown.message}`, {
-      hint: "When `patina fleet move-store` has finished, run this command again with the fleet's current directory. If the generation has started, the command only finishes that restore.",
+      hint: "When the move has finished, run this command again with the fleet's current directory. If the generation has started, the command only finishes that restore.",
       details: thrown.details,
       cause: thrown,
     });

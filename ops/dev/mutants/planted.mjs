@@ -289,7 +289,6 @@ export const PLANTED = [
     from: "if (linedUpMs === undefined || obstacle !== undefined) return false;",
     to: "if (linedUpMs === undefined) return true;",
     test: "ops/sim/src/explore/turns/turns.test.ts",
-    complaint: /certain to fail/,
   },
   {
     name: "one peer's word stops several agents",

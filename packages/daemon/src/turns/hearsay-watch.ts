@@ -96,10 +96,10 @@ export class HearsayWatch {
 
   #beginSurvey(hasRumour: boolean, members: readonly Member[]): Survey | undefined {
     const { database, dataDir, knownPeers } = this.#context;
-    const known = knownPeers();
     // The members that gossip reaches are in this agent's generation, so they would outvote the rest.
     const reached = members.filter(({ state }) => isUpFor("work", state)).length;
-    if (!hasRumour && 2 * reached >= known.size) return undefined;
+    if (!hasRumour && 2 * reached >= database.members.roster().length - 1) return undefined;
+    const known = knownPeers();
     // A replaced host may have had several node ids at its address, but is only one witness.
     const byAddress = new Map([...known.values()].map((it) => [it.address, it]));
     const addresses = rendezvous(dataDir.identity.nodeId, [...byAddress.keys()]).slice(0, SURVEYED_MAX);

@@ -28,6 +28,10 @@ export interface DiscoveredService extends Service {
   readonly state?: "created" | "started" | "stopped";
   /** A failure that the source itself has seen, such as a container's crash or its failing `HEALTHCHECK`. */
   readonly failure?: Reason | undefined;
+  /** Why the service is not started although it has not failed, such as `the container is paused`. */
+  readonly stateCause?: string | undefined;
+  /** The container that runs the service, and the systemd unit that Podman says it belongs to. */
+  readonly container?: { readonly name: string; readonly image: string; readonly unit?: string | undefined };
   /** The results of checks that the source runs itself, as Consul does. They count like the registrar's own checks. */
   readonly results?: readonly { readonly name: string; readonly status: CheckStatus; readonly output: string }[];
   /**

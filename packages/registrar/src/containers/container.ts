@@ -26,6 +26,7 @@ export interface Container {
     } | null;
   };
   readonly Config: {
+    readonly Image?: string;
     readonly Labels?: Readonly<Record<string, string>> | null;
     readonly Env?: readonly string[] | null;
     readonly ExposedPorts?: object | null;
@@ -71,4 +72,11 @@ export interface ContainerSettings {
 
 export function shortId({ Id }: Pick<Container, "Id">): string {
   return Id.slice(0, 12);
+}
+
+/** The label in which Podman names the systemd unit of a container, as for Quadlet. */
+export const UNIT_LABEL = "PODMAN_SYSTEMD_UNIT";
+
+export function nameOf({ Id, Name = "" }: Pick<Container, "Id" | "Name">): string {
+  return Name.replace(/^\//, "") || shortId({ Id });
 }

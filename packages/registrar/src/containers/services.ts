@@ -6,7 +6,7 @@
 import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
 import type { DiscoveredService, Listing } from "../listing.js";
-import { type ContainerSettings, type JudgedContainer, shortId } from "./container.js";
+import { type ContainerSettings, type JudgedContainer, nameOf, shortId, UNIT_LABEL } from "./container.js";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
 import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.js";
 import { isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.js";
@@ -88,6 +88,7 @@ function buildService(
     ...service,
     checks: [...service.checks, ...extraChecks],
     ...stateOf(container),
+    container: { name: nameOf(container), image: container.Config.Image ?? "", unit: labels[UNIT_LABEL] },
     isUnreachable: place === undefined && !hasLostAddress(context),
     run: container.State.StartedAt,
     isPublished: !isDirect(container, settings),
@@ -143,10 +144,14 @@ function traefikTags({ container, labels, settings, say }: ContainerContext): st
     .sort();
 }
 
-function stateOf({ State: { Status, Health }, crash }: JudgedContainer): Pick<DiscoveredService, "state" | "failure"> {
+function stateOf({ State, crash }: JudgedContainer): Pick<DiscoveredService, "state" | "failure" | "stateCause"> {
+  const { Status, Health, ExitCode = 0 } = State;
   if (crash !== undefined) return { state: "stopped", failure: crash };
-  if (Status !== "running") return { state: Status === "created" ? "created" : "stopped" };
+  if (Status === "created") return { state: "created", stateCause: "the container has not been started" };
+  if (Status === "exited") return { state: "stopped", stateCause: `the container exited with status ${ExitCode}` };
+  if (Status !== "running") return { state: "stopped", stateCause: `the container is ${Status}` };
   if (Health?.Status === "unhealthy")
     return { state: "stopped", failure: { cause: "HEALTHCHECK fails", output: Health.Log?.at(-1)?.Output ?? "" } };
-  return { state: Health?.Status === "starting" ? "created" : "started" };
+  if (Health?.Status === "starting") return { state: "created", stateCause: "HEALTHCHECK has not passed yet" };
+  return { state: "started" };
 }

@@ -2,15 +2,23 @@
 const STORE = "packages/database/src";
 const RULES = `${STORE}/workers/dropped-rows.test.ts`;
 const HISTORIES = "ops/sim/src/explore/removals/removals.sized.test.ts";
+const CONTAINERS = "packages/registrar/src/containers";
 const ABSENCES = "packages/endpoints/src/absences.test.ts";
 
 export const PLANTED_WORKERS = [
   {
     name: "workers: a container that never served counts as crashed",
-    file: "packages/registrar/src/containers/lives.ts",
-    from: " || life.served.length === 0",
+    file: `${CONTAINERS}/successors.ts`,
+    from: " || !counts(life)) return false;",
+    to: ") return false;",
+    test: `${CONTAINERS}/container-model.test.ts`,
+  },
+  {
+    name: "workers: a container's stop signal outlasts its run",
+    file: `${CONTAINERS}/runs.ts`,
+    from: "msOf(State.StartedAt) <= atMs && ",
     to: "",
-    test: "packages/registrar/src/containers/crash-watch.test.ts",
+    test: `${CONTAINERS}/random-histories.test.ts`,
   },
   {
     name: "workers: a restarted container keeps its passing check",

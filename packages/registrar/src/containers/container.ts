@@ -10,10 +10,14 @@ type Ports = Readonly<Record<string, readonly { readonly HostIp: string; readonl
 export interface Container {
   readonly Id: string;
   readonly Name?: string;
+  readonly Created?: string;
   /** How often the restart policy has restarted the container since a user started it. */
   readonly RestartCount?: number;
   readonly State: {
     readonly Status: string;
+    readonly Running?: boolean;
+    /** Only in Podman's own API, since version 5. Any signal from `podman kill` sets it too. */
+    readonly StoppedByUser?: boolean;
     readonly StartedAt?: string;
     readonly FinishedAt?: string;
     readonly ExitCode?: number;
@@ -35,6 +39,8 @@ export interface Container {
     readonly StopTimeout?: number | null;
   };
   readonly HostConfig?: {
+    /** Set by `--rm`, and for every Quadlet container. */
+    readonly AutoRemove?: boolean;
     readonly NetworkMode?: string;
     readonly PortBindings?: Ports;
     readonly PublishAllPorts?: boolean;
@@ -49,8 +55,21 @@ export interface Container {
 }
 
 export interface JudgedContainer extends Container {
-  /** Set if the container has crashed, or keeps restarting. */
-  readonly crash?: Reason;
+  /** Set if the container has crashed, keeps restarting or could not be started. */
+  readonly crash?: Reason | undefined;
+  /** How the container ended, if that is no failure. */
+  readonly ending?: string | undefined;
+}
+
+/** An event of the engine that the model of containers uses. */
+export interface ContainerEvent {
+  readonly id: string;
+  readonly kind: "create" | "start" | "signal" | "stop" | "oom" | "exit" | "remove";
+  readonly atMs: number;
+  /** The number of a signal, or the status of an exit. Podman does not say which signal it has sent. */
+  readonly value?: number | undefined;
+  /** The container's labels, together with its `name` and `image`. */
+  readonly attributes?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface ContainerSettings {
@@ -79,4 +98,9 @@ export const UNIT_LABEL = "PODMAN_SYSTEMD_UNIT";
 
 export function nameOf({ Id, Name = "" }: Pick<Container, "Id" | "Name">): string {
   return Name.replace(/^\//, "") || shortId({ Id });
+}
+
+/** Converts one of the engine's times. A time that is missing or unset gives 0. */
+export function msOf(time: string | undefined): number {
+  return Math.max(0, Date.parse(time ?? "") || 0);
 }

@@ -1,41 +1,33 @@
 /**
  * The registrar's source for `--docker`, which lists the containers of Docker or Podman as services. It sends only GET
- * requests, so it works through a read-only proxy of Docker's socket.
+ * requests, so it works through a read-only proxy of Docker's socket. `ContainerModel` makes all decisions.
  *
  * - `list` fetches the list of containers. Each container's details need a further request, an inspection, so they are
  *   cached until the container changes.
  * - `watch` follows the event stream. An event invalidates its container's cache entry, and calls `onChanged`, which
  *   makes the registrar call `list` again.
- *
- * For example, `docker stop` first causes a `kill` event. The signal is recorded in the cache, so the next listing
- * takes the container out of traffic while it is still running.
  */
-import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { mapLimited } from "@patina/operator";
-import { systemNow } from "@patina/system";
+import { bootId, systemNow } from "@patina/system";
 import type { DiscoveredService, Listing, Source } from "../listing.js";
 import type { StateLocation } from "../state-file.js";
 import { type ReadOtherRows, sharedNameWarnings } from "./compose-names.js";
-import { type Container, type ContainerSettings, shortId } from "./container.js";
-import { CrashWatch } from "./crash-watch.js";
+import { ContainerModel } from "./container-model.js";
+import { type Container, type ContainerSettings, msOf, shortId } from "./container.js";
 import { DockerApi } from "./docker-api.js";
-import type { Sighting } from "./lives.js";
+import { EngineEvents, type EventListener } from "./engine-events.js";
+import { SavedLives } from "./saved-lives.js";
 import { servicesOf } from "./services.js";
-import { signalMeansStopping } from "./stop-signal.js";
 
-/** The pause before a retry, which is also the interval at which Podman is polled. */
-const RETRY_AFTER_MS = 1000;
-const RELEVANT_ACTIONS = /^(create|start|restart|die|stop|kill|pause|unpause|destroy|remove|health_status)/;
-
-interface DockerEvent {
-  readonly Action?: string;
-  readonly Actor?: {
-    readonly ID?: string;
-    readonly Attributes?: { readonly signal?: string; readonly exitCode?: string };
-  };
-}
+const POLL_EVERY_MS = 1000;
+/**
+ * A failed start causes no event, so a server that is not running is inspected again: at each poll for this long after
+ * its creation or exit, and later in any listing, unless the last inspection is recent.
+ */
+const START_EXPECTED_MS = 30_000;
+const IDLE_INSPECTION_KEPT_MS = 10_000;
 
 /** The fields that the registrar uses from an entry of `GET /containers/json`. */
 interface ListEntry extends Pick<Container, "Id" | "NetworkSettings"> {
@@ -51,19 +43,18 @@ interface CachedContainer {
   inspectedSummary?: string | undefined;
   /** The result of the last successful inspection. */
   container?: Container | undefined;
+  /** The monotonic time of the last inspection. */
+  inspectedAtMs?: number;
   /** Why the last inspection failed, if it did. */
   failure?: string | undefined;
-  /** When the container received each signal since it started. */
-  readonly signals: Map<string, number>;
-  /** Whether a `stop` event has arrived since the container started. */
-  hasStopEvent?: boolean;
-  lastExitCode?: number;
 }
 
 export class Docker implements Source {
   readonly #api: DockerApi;
+  readonly #events: EngineEvents;
   readonly #settings: ContainerSettings;
-  readonly #crashes: CrashWatch;
+  readonly #saved: SavedLives;
+  readonly #model: ContainerModel;
   readonly #readOtherRows: ReadOtherRows;
   readonly #cache = new Map<string, CachedContainer>();
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
@@ -72,31 +63,44 @@ export class Docker implements Source {
   /** `place` is the path of a socket, or a `tcp://` URL. */
   constructor(place: string, settings: ContainerSettings, state: StateLocation, readOtherRows: ReadOtherRows) {
     this.#readOtherRows = readOtherRows;
-    this.#crashes = new CrashWatch(state);
-    this.#api = new DockerApi(place);
     this.#settings = settings;
+    this.#api = new DockerApi(place);
+    this.#saved = new SavedLives(state, bootId());
+    const lives = this.#saved.read(systemNow().wallMs);
+    this.#model = new ContainerModel(settings, lives);
+    const heardAtMs = lives.length === 0 ? undefined : Math.max(...lives.map((it) => it.heardAtMs));
+    this.#events = new EngineEvents(this.#api, heardAtMs);
   }
 
   /** Inspects a container only if it is new, its list entry has changed, or its `inspectedSummary` was cleared. */
   async list(): Promise<Listing> {
-    // Collect the ids before the request, so that an entry which an event adds meanwhile is not deleted below.
-    const cachedIds = [...this.#cache.keys()];
     const listed = await this.#api.read<ListEntry[]>("/containers/json?all=true");
     if (!Array.isArray(listed)) throw new Error(`${this.#api.address} is not Docker's API`);
     this.#runningIds = joinRunningIds(listed);
-    const ids = new Set(listed.map(({ Id }) => Id));
-    for (const id of cachedIds) if (!ids.has(id)) this.#cache.delete(id);
+    const existingIds = new Set(listed.map(({ Id }) => Id));
+    for (const id of this.#cache.keys()) if (!existingIds.has(id)) this.#cache.delete(id);
+    for (const { Id } of this.#idleServers()) {
+      const ageMs = systemNow().monotonicMs - (this.#cache.get(Id)?.inspectedAtMs ?? 0);
+      if (ageMs >= IDLE_INSPECTION_KEPT_MS) this.#invalidate(Id);
+    }
     await mapLimited(listed, async (entry) => this.#inspectIfChanged(entry));
-    const containers = listed.map((entry) => ({ id: shortId(entry), ...this.#ensureCacheEntry(entry.Id) }));
-    const judged = this.#crashes.judgeAll(containers.flatMap(sightingOf), ids, systemNow().wallMs);
+    for (const id of existingIds) if (!this.#cache.has(id)) existingIds.delete(id);
+    await this.#events.untilReplayed();
+
+    const inspections = listed.flatMap(({ Id }) => this.#cache.get(Id)?.container ?? []);
+    const judged = this.#model.judge({ inspections, existingIds, isPodman: this.#api.isPodman }, systemNow().wallMs);
+    this.#saved.write(this.#model.livesOfServers());
+    // If events are lost, only another inspection shows that a stopping container has been started again.
+    for (const { Id, State } of judged) if (State.Status === "stopping") this.#invalidate(Id);
+
     const { services, problems } = servicesOf(judged, this.#settings);
-    const failed = containers.filter(({ failure }) => failure !== undefined);
+    const failed = [...this.#cache].flatMap(([Id, it]) => (it.failure ? [{ id: shortId({ Id }), ...it }] : []));
     return {
       services,
       problems: [
         ...problems,
         ...(await sharedNameWarnings(services, this.#readOtherRows)),
-        ...this.#crashes.takeProblems(),
+        ...this.#saved.takeProblems(),
         ...failed.map(({ id, failure }) => `container ${id} cannot be inspected: ${failure}`),
       ],
       // The services of a container that could never be inspected are unknown, so keep all rows that start with its id.
@@ -105,109 +109,115 @@ export class Docker implements Source {
   }
 
   noteStarted(services: readonly DiscoveredService[]): void {
-    this.#crashes.noteStarted(services, systemNow().wallMs);
+    const appsByShortId = new Map<string, string[]>();
+    for (const { id, app, port } of services) {
+      const containerId = id.replace(/-\d+$/, "");
+      if (port) appsByShortId.set(containerId, [...(appsByShortId.get(containerId) ?? []), app]);
+    }
+    this.#model.noteChecks((container) => appsByShortId.get(shortId(container)) ?? [], systemNow().wallMs);
+    this.#saved.write(this.#model.livesOfServers());
   }
 
   async watch(onChanged: () => void, signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#followEvents(onChanged, signal), this.#poll(onChanged, signal)]);
+    const listener: EventListener = {
+      onEvent: (id, event) => {
+        if (event !== undefined) this.#model.noteEvent(event);
+        this.#invalidate(id);
+        onChanged();
+      },
+      onGap: () => {
+        for (const id of this.#cache.keys()) this.#invalidate(id);
+        onChanged();
+      },
+    };
+    await Promise.all([this.#events.follow(listener, signal), this.#poll(onChanged, signal)]);
   }
 
   async #inspectIfChanged(entry: ListEntry): Promise<void> {
-    const cached = this.#ensureCacheEntry(entry.Id);
+    const cached = this.#cache.get(entry.Id) ?? {};
+    this.#cache.set(entry.Id, cached);
     const summary = summarise(entry);
     if (cached.inspectedSummary === summary) return;
     cached.inspectedSummary = summary; // An event during the inspection clears it again.
+    cached.inspectedAtMs = systemNow().monotonicMs;
     try {
-      cached.container = await this.#api.read<Container>(`/containers/${entry.Id}/json`);
+      cached.container = await this.#inspect(entry.Id);
       cached.failure = undefined;
+      if (cached.container === undefined) this.#cache.delete(entry.Id);
     } catch (thrown) {
       cached.inspectedSummary = undefined;
       cached.failure = messageOf(thrown).replace(entry.Id, "ID");
       // Keep the last inspection's result, but believe the list if it says that the container is no longer running.
-      if (cached.container !== undefined && entry.State !== undefined && entry.State !== "running")
-        cached.container = { ...cached.container, State: { ...cached.container.State, Status: entry.State } };
+      const Status = stateOf(entry);
+      if (cached.container !== undefined && Status !== undefined && Status !== "running")
+        cached.container = { ...cached.container, State: { ...cached.container.State, Status } };
     }
   }
 
-  /**
-   * Follows the event stream, and reconnects if it breaks. Each new connection triggers a listing, because events may
-   * have been missed.
-   */
-  async #followEvents(onChanged: () => void, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      try {
-        const input = await this.#api.open(`/events?filters=${encodeURIComponent('{"type":["container"]}')}`, signal);
-        for (const cached of this.#cache.values()) {
-          cached.inspectedSummary = undefined;
-          cached.hasStopEvent = false;
-        }
-        onChanged();
-        for await (const line of createInterface({ input }))
-          if (this.#applyEvent(JSON.parse(line) as DockerEvent)) onChanged();
-      } catch {
-        onChanged(); // The resulting `list` runs into the same error, and reports it.
-      }
-      await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined);
-    }
+  /** Returns undefined if the container has just been removed. */
+  async #inspect(id: string): Promise<Container | undefined> {
+    const container = await this.#api.read<Container>(`/containers/${id}/json`);
+    if (container === undefined) return undefined;
+    const { State } = container;
+    // This is how Podman has shown a stopping container since version 5.6.
+    if (State.Status === "running" && State.Running === false)
+      return { ...container, State: { ...State, Status: "stopping" } };
+    if (!this.#api.isPodman || !State.ExitCode) return container;
+    // Only Podman's own API tells whether the exit was requested. A proxy may refuse that API.
+    const own = await this.#api.read<Container>(`/v4.0.0/libpod/containers/${id}/json`).catch(() => undefined);
+    return { ...container, State: { ...State, StoppedByUser: own?.State.StoppedByUser === true } };
+  }
+
+  #idleServers(): Container[] {
+    return this.#model
+      .livesOfServers()
+      .flatMap(({ container }) => (container.State.Status === "running" ? [] : container));
+  }
+
+  #invalidate(id: string): void {
+    const cached = this.#cache.get(id);
+    if (cached !== undefined) cached.inspectedSummary = undefined;
   }
 
   /**
    * Polls Podman, which sends no event when it begins to stop a container, but stops listing it as running. The loop
-   * also retries failed inspections, and notices the end of a crash loop.
+   * also repeats the inspections that are due, and lets the model see time pass.
    */
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const hasFailedInspection = [...this.#cache.values()].some(({ failure }) => failure !== undefined);
-      if (hasFailedInspection || systemNow().wallMs >= this.#crashes.reviewAtMs) onChanged();
+      for (const { Id, Created, State } of this.#idleServers()) {
+        const idleMs = systemNow().wallMs - Math.max(msOf(Created), msOf(State.FinishedAt));
+        if (idleMs < START_EXPECTED_MS) this.#invalidate(Id);
+      }
+      const isInspectionDue = [...this.#cache.values()].some((it) => it.inspectedSummary === undefined);
+      if (isInspectionDue || systemNow().wallMs >= this.#model.reviewAtMs) onChanged();
       if (this.#api.isPodman) {
         const running = await this.#api.read<ListEntry[]>("/containers/json").catch(() => undefined);
         // A failed request counts as a change, so that `list` runs into the same error, and reports it.
         if (!Array.isArray(running) || joinRunningIds(running) !== this.#runningIds) onChanged();
       }
-      await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined);
+      await delay(POLL_EVERY_MS, undefined, { signal }).catch(() => undefined);
     }
-  }
-
-  /** Applies an event, and returns whether it can affect the services. */
-  #applyEvent({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
-    if (!RELEVANT_ACTIONS.test(Action)) return false;
-    const cached = this.#ensureCacheEntry(ID);
-    cached.inspectedSummary = undefined;
-    // Docker sends a `kill` event for every signal, including those that do not stop the container.
-    if (Action === "kill") cached.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
-    if (Action === "start") cached.signals.clear();
-    if (Action === "start" || Action === "stop") cached.hasStopEvent = Action === "stop";
-    if (Action === "die" && Attributes?.exitCode !== undefined) cached.lastExitCode = Number(Attributes.exitCode);
-    return true;
-  }
-
-  #ensureCacheEntry(id: string): CachedContainer {
-    const cached = this.#cache.get(id) ?? { signals: new Map() };
-    this.#cache.set(id, cached);
-    return cached;
   }
 }
 
-/**
- * Marks a container as stopping as soon as it has received its stop signal, so that its connections can drain before it
- * exits.
- */
-function sightingOf({ container, signals, hasStopEvent = false, lastExitCode }: CachedContainer): Sighting[] {
-  if (container === undefined) return [];
-  const { monotonicMs } = systemNow();
-  const isStopping = [...signals].some(([signal, atMs]) => signalMeansStopping(container, signal, monotonicMs - atMs));
-  const State = isStopping ? { ...container.State, Status: "stopping" } : container.State;
-  return [{ container: { ...container, State }, hasStopEvent, lastExitCode }];
+/** Podman 6 lists a stopping container as running, and says so only in its text. */
+function stateOf({ State, Status = "" }: ListEntry): string | undefined {
+  return Status.startsWith("Stopping") ? "stopping" : State;
 }
 
 /**
  * Summarises a list entry to detect changes. It takes only the health from `Status`, because that text also has the
  * container's age.
  */
-function summarise({ State, Status = "", NetworkSettings }: ListEntry): string {
-  return JSON.stringify([State, /\(.*health.*\)/.exec(Status)?.[0], NetworkSettings?.Networks]);
+function summarise(entry: ListEntry): string {
+  return JSON.stringify([
+    stateOf(entry),
+    /\(.*health.*\)/.exec(entry.Status ?? "")?.[0],
+    entry.NetworkSettings?.Networks,
+  ]);
 }
 
 function joinRunningIds(listed: readonly ListEntry[]): string {
-  return String(listed.flatMap(({ Id, State }) => (State === "running" ? [Id] : [])).sort());
+  return String(listed.flatMap((entry) => (stateOf(entry) === "running" ? [entry.Id] : [])).sort());
 }

@@ -4,7 +4,7 @@
  * also be environment variables, and can apply to a single port, as in `SERVICE_80_NAME`.
  */
 import { type Address, formatAddress } from "@patina/endpoints";
-import type { Container } from "./container.js";
+import { type Container, UNIT_LABEL } from "./container.js";
 
 export type Labels = Readonly<Record<string, string | undefined>>;
 
@@ -23,6 +23,15 @@ const REGISTRAR_VARIABLE = /^SERVICE_(\d+_|CHECK_|ID$)/;
 export function labelsOf({ Config }: Container): Labels {
   const variables = (Config.Env ?? []).flatMap((text) => [...text.matchAll(/^(SERVICE_\w+)=(.*)$/g)]);
   return { ...Object.fromEntries(variables.map(([, name = "", value]) => [name, value])), ...Config.Labels };
+}
+
+/** Drops the labels and variables that no service is made from. Other variables may contain secrets. */
+export function withOwnSettings(config: Container["Config"]): Container["Config"] {
+  const isUsed = (name: string): boolean => /^(patina\.|SERVICE_|traefik\.|com\.docker\.compose\.)/.test(name);
+  const labels = Object.entries(config.Labels ?? {}).filter(([name]) => isUsed(name) || name === UNIT_LABEL);
+  const variables = (config.Env ?? []).filter((text) => REGISTRATOR_SETTING.test(text.split("=")[0] ?? ""));
+  const { Image = "", ExposedPorts = null, StopSignal = "", StopTimeout = null } = config;
+  return { Image, ExposedPorts, StopSignal, StopTimeout, Labels: Object.fromEntries(labels), Env: variables };
 }
 
 /** The names of labels and variables that look like settings for a registrar, and have no effect. */

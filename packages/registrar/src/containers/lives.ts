@@ -1,132 +1,180 @@
 /**
- * Decides whether a container has crashed. An inspection cannot tell: a crashed server, a stopped server and an old job
- * may all have exited with status 1. So the registrar keeps a `Life` for each container, with what it has seen so far.
+ * A `Life` is what the registrar knows about one container, from its creation until an hour after its removal. These
+ * functions add an event, an inspection or the result of its checks to a life, and read its present state.
  */
 import type { Reason } from "../listing.js";
-import type { Container, JudgedContainer } from "./container.js";
+import { type Container, type ContainerEvent, msOf } from "./container.js";
+import { withOwnSettings } from "./labels.js";
+import {
+  describeExit,
+  type Ending,
+  endingOf,
+  eventOf,
+  hasExited,
+  hasStartError,
+  type Run,
+  runAfter,
+  withEvent,
+} from "./runs.js";
 
 /** A container that has run for this long has started successfully. Docker's restart policies use the same time. */
-const STEADY_AFTER_MS = 10_000;
-/** This many restarts without a successful start are a crash loop. */
-const LOOP_RESTARTS = 3;
-/** After this time, a crashed container counts as a leftover. */
-const CRASH_KEPT_MS = 7 * 24 * 3_600_000;
-/** Ctrl-C, SIGKILL and SIGTERM give these statuses, which usually mean a stop request, even if the registrar saw none. */
-const STOP_STATUSES = [130, 137, 143];
+export const STEADY_AFTER_MS = 10_000;
+/** This many restarts or fresh containers without a successful start are a crash loop. */
+export const LOOP_LENGTH = 3;
+export const LOOP_CAUSE = "the container keeps restarting";
+/** A container that was never inspected counts as removed automatically if it disappeared this soon after its end. */
+const REMOVED_AT_ONCE_MS = 5000;
+
+/** A run, with the conclusions that must last although their evidence is forgotten. */
+interface JudgedRun extends Run {
+  /** Since when the container has been passing its checks without a break. */
+  readonly healthySinceMs?: number | undefined;
+  /** Whether a crash of this run is a failure even if the container never served. */
+  readonly isCounted?: boolean;
+  /** How many containers in a row have crashed quickly, including this one. */
+  readonly crashesInRow?: number;
+  /** Whether another container has taken this one's place. */
+  readonly isReplaced?: boolean;
+}
 
 export interface Life {
+  /** The last inspection. Until there is one, this has only the name and the labels from an event. */
+  readonly container: Container;
+  readonly isInspected: boolean;
+  readonly run: JudgedRun;
+  /** The time of the last event, or of the first inspection. */
+  readonly heardAtMs: number;
+  /** The apps for which the container has a port. */
+  readonly apps: readonly string[];
   /** The apps for which the container has had a healthy machine with a port. */
   readonly served: readonly string[];
+  /** When the container first and last served. The end is undefined while it is healthy. */
+  readonly service?: { readonly fromMs: number; readonly untilMs?: number | undefined } | undefined;
+  /**
+   * Since when the container has been free to take a crashed one's place. This is 0 for a new container, and undefined
+   * for one that has its own place.
+   */
+  readonly freeSinceMs: number | undefined;
   /** The container's `RestartCount` at its last successful start. */
   readonly steadyRestarts: number;
-  /** The `StartedAt` of a run whose end is no failure, because the container was asked to stop or has been replaced. */
-  readonly excusedRun?: string | undefined;
-  /** When the container stopped without a failure, unless it has served again since. */
-  readonly idleSince?: string | undefined;
+  /** The status of the last exit, which an inspection no longer shows after a restart. */
+  readonly lastExitStatus?: number | undefined;
   /** The addresses that the container had while it ran. Docker forgets them at the exit. */
   readonly network?: Container["NetworkSettings"];
+  readonly removedAtMs?: number | undefined;
 }
 
-/** An inspection, with what the engine's events add to it. */
-export interface Sighting {
-  readonly container: Container;
-  readonly hasStopEvent?: boolean;
-  /** The status of the last exit, which an inspection no longer shows after a restart. */
-  readonly lastExitCode?: number | undefined;
+export function newLife(Id: string, heardAtMs: number, attributes: ContainerEvent["attributes"] = {}): Life {
+  const Config = withOwnSettings({ Image: attributes["image"] ?? "", Labels: attributes });
+  const container = { Id, Name: attributes["name"] ?? "", State: { Status: "created" }, Config };
+  const blank = { isInspected: false, run: { events: [] }, apps: [], served: [], freeSinceMs: 0, steadyRestarts: 0 };
+  return { ...blank, container, heardAtMs };
 }
 
-export function nextLife(before: Life | undefined, { container, hasStopEvent }: Sighting, nowMs: number): Life {
-  const { State, RestartCount = 0, NetworkSettings } = container;
-  // Restarts before the first sighting may be months old, unless the container is restarting right now.
-  const life = before ?? { served: [], steadyRestarts: State.Status === "restarting" ? 0 : RestartCount };
-  const isSteady = lastRunMs(container, nowMs) >= STEADY_AFTER_MS;
-  const steadyRestarts = isSteady ? RestartCount : Math.min(life.steadyRestarts, RestartCount);
-  if (State.Status === "running") {
-    const network = { Ports: NetworkSettings?.Ports ?? null, Networks: NetworkSettings?.Networks ?? null };
-    return { served: life.served, steadyRestarts, network, idleSince: life.idleSince };
-  }
-  const isAskedToStop = hasStopEvent === true || State.Status === "stopping";
-  const next = { ...life, steadyRestarts, excusedRun: isAskedToStop ? State.StartedAt : life.excusedRun };
-  const hasExited = msOf(State.FinishedAt) >= msOf(State.StartedAt);
-  const isIdle = hasExited && crashOf(next, { container }, nowMs) === undefined;
-  return { ...next, idleSince: isIdle ? State.FinishedAt : undefined };
-}
-
-/** Adds the reason to a container that has crashed, and gives it back its addresses. */
-export function judge(life: Life, sighting: Sighting, nowMs: number): JudgedContainer {
-  const { container } = sighting;
-  const crash = crashOf(life, sighting, nowMs);
-  if (crash === undefined) return container;
+export function afterEvent(life: Life, event: ContainerEvent): Life {
+  const { kind, atMs, value } = event;
   return {
-    ...container,
-    crash,
-    NetworkSettings: life.network ?? { Ports: container.HostConfig?.PortBindings ?? null },
+    ...life,
+    run: withEvent(life.run, event, life.container),
+    heardAtMs: Math.max(life.heardAtMs, atMs),
+    lastExitStatus: kind === "exit" ? value : life.lastExitStatus,
+    removedAtMs: kind === "remove" ? atMs : life.removedAtMs,
   };
 }
 
-function crashOf(life: Life, { container, lastExitCode }: Sighting, nowMs: number): Reason | undefined {
-  const { Status, StartedAt, ExitCode = 0, OOMKilled = false } = container.State;
-  if (life.excusedRun === StartedAt || Status === "paused" || Status === "removing") return undefined;
-  const isLooping = (container.RestartCount ?? 0) - life.steadyRestarts >= LOOP_RESTARTS;
-  const hasEnded = hasEndedForGood(container, nowMs);
-  if (isLooping && !hasEnded) {
-    const status = ExitCode || lastExitCode;
-    const output = status === undefined ? "" : `it ${describeExit(status, OOMKilled)}`;
-    return { cause: "the container keeps restarting", output };
+export function afterInspection(life: Life, container: Container, nowMs: number): Life {
+  const { State, RestartCount = 0, NetworkSettings } = container;
+  const isRunning = State.Status === "running";
+  const runMs = (isRunning ? nowMs : msOf(State.FinishedAt)) - msOf(State.StartedAt);
+  // Restarts before the first inspection may be months old, unless the container is restarting right now.
+  const isNew = !life.isInspected && life.served.length === 0;
+  const isSteady = runMs >= STEADY_AFTER_MS || (isNew && State.Status !== "restarting");
+  const network = { Ports: NetworkSettings?.Ports ?? null, Networks: NetworkSettings?.Networks ?? null };
+  return {
+    ...life,
+    container,
+    isInspected: true,
+    run: inspectedRun(life, container, nowMs),
+    steadyRestarts: isSteady ? RestartCount : Math.min(life.steadyRestarts, RestartCount),
+    network: isRunning ? network : life.network,
+    removedAtMs: eventOf(life.run, "remove")?.atMs,
+  };
+}
+
+function inspectedRun(life: Life, container: Container, nowMs: number): JudgedRun {
+  const { Status, StartedAt, FinishedAt } = container.State;
+  const isSameRun = StartedAt === life.container.State.StartedAt;
+  const run: JudgedRun = isSameRun ? life.run : runAfter(life.run, container, nowMs);
+  if (Status === "stopping") return { ...run, wasStopping: true };
+  if (Status === "running") return { ...run, hasRebooted: false, startFailedAtMs: undefined };
+  if (!hasStartError(container)) return { ...run, startFailedAtMs: undefined };
+  if (run.startFailedAtMs !== undefined) return run;
+  // The engine does not say when the start failed. An error at the first inspection may be months old.
+  const startFailedAtMs = life.isInspected ? nowMs : Math.max(msOf(container.Created), msOf(FinishedAt));
+  return { ...run, startFailedAtMs, isReplaced: false };
+}
+
+/** `apps` are those for which the container now has a healthy machine with a port. */
+export function afterChecks(life: Life, apps: readonly string[], nowMs: number): Life {
+  const { run, service, served } = life;
+  if (apps.length > 0) {
+    const healthy = { ...run, healthySinceMs: run.healthySinceMs ?? nowMs };
+    const allServed = [...new Set([...served, ...apps])];
+    return { ...life, run: healthy, served: allServed, service: { fromMs: service?.fromMs ?? nowMs } };
   }
-  if (Status === "running" || life.served.length === 0) return undefined;
-  if (hasEnded && isLeftover(container, nowMs)) return undefined;
-  const isUnsuccessful = STOP_STATUSES.includes(ExitCode) ? OOMKilled : ExitCode !== 0;
-  return isUnsuccessful ? { cause: `the container ${describeExit(ExitCode, OOMKilled)}`, output: "" } : undefined;
+  if (service === undefined || service.untilMs !== undefined) return life;
+  const container = latest(life);
+  const untilMs = hasExited(container) ? msOf(container.State.FinishedAt) : (life.removedAtMs ?? nowMs);
+  return { ...life, run: { ...run, healthySinceMs: undefined }, service: { ...service, untilMs } };
 }
 
-function describeExit(status: number, isOutOfMemory: boolean): string {
-  return `${isOutOfMemory ? "ran out of memory, and " : ""}exited with status ${status}`;
+/** The container as an inspection would show it now. For a removed container, only its events can tell. */
+export function latest({ container, run, removedAtMs }: Life): Container {
+  if (removedAtMs === undefined) return container;
+  const exit = eventOf(run, "exit");
+  if (exit?.value === undefined)
+    return hasExited(container) ? container : { ...container, State: { ...container.State, Status: "removed" } };
+  const OOMKilled = container.State.OOMKilled === true || eventOf(run, "oom") !== undefined;
+  const State = { Status: "exited", ExitCode: exit.value, FinishedAt: new Date(exit.atMs).toISOString(), OOMKilled };
+  return { ...container, State: { ...container.State, ...State } };
 }
 
-/** Podman has no status `restarting`, so only time shows that no restart follows an exit. */
-function hasEndedForGood({ State }: Container, nowMs: number): boolean {
-  return !["running", "restarting"].includes(State.Status) && nowMs - msOf(State.FinishedAt) >= STEADY_AFTER_MS;
+/** The container with the addresses that it had, or else with those that it would have got. */
+export function withAddresses({ network }: Life, container: Container): Container {
+  const { HostConfig, Config } = container;
+  const exposed = HostConfig?.PublishAllPorts === true ? Object.keys(Config.ExposedPorts ?? {}) : [];
+  const unchosen = Object.fromEntries(exposed.map((key) => [key, [{ HostIp: "", HostPort: "" }]]));
+  return { ...container, NetworkSettings: network ?? { Ports: { ...unchosen, ...HostConfig?.PortBindings } } };
 }
 
-function isLeftover({ State, HostConfig }: Container, nowMs: number): boolean {
-  // Under these policies, only a stop request keeps a container down. Podman does not always send an event for it.
-  const wouldRestart = ["always", "unless-stopped"].includes(HostConfig?.RestartPolicy?.Name ?? "");
-  return (wouldRestart && !State.Error) || nowMs - msOf(State.FinishedAt) >= CRASH_KEPT_MS;
+export function startMs({ container, run, heardAtMs }: Life): number {
+  return run.startFailedAtMs ?? (msOf(container.State.StartedAt) || (eventOf(run, "start")?.atMs ?? heardAtMs));
 }
 
-/**
- * Returns the crashed container that `successor` replaces, now that it serves `app`. The successor is new, or was idle
- * at the time of the crash, as in a rollback. It replaces only one container, and none that crashed after its own start,
- * so that a healthy replica does not hide the failure of another.
- */
-export function replacedBy<T extends Sighting & { readonly life: Life }>(
-  successor: T,
-  app: string,
-  others: readonly T[],
-  nowMs: number,
-): T | undefined {
-  const { served, idleSince } = successor.life;
-  if (served.length > 0 && idleSince === undefined) return undefined;
-  const [fromMs, untilMs] = [served.length > 0 ? msOf(idleSince) : 0, msOf(successor.container.State.StartedAt)];
-  return others.find((other) => {
-    const { Status, FinishedAt } = other.container.State;
-    const hadExited =
-      !["running", "restarting"].includes(Status) && fromMs <= msOf(FinishedAt) && msOf(FinishedAt) <= untilMs;
-    return hadExited && other.life.served.includes(app) && crashOf(other.life, other, nowMs) !== undefined;
-  });
+export function endingOfLife(life: Life, isPodman: boolean): Ending | undefined {
+  const { run, container } = life;
+  // With `--rm`, the engine removes a container that it cannot start, and the error with it. A start drops `create`.
+  const hasNeverStarted = msOf(container.State.StartedAt) === 0 && eventOf(run, "create") !== undefined;
+  const isDiscarded = hasNeverStarted && eventOf(run, "exit") === undefined && isRemovedAutomatically(life);
+  const startFailedAtMs = run.startFailedAtMs ?? (isDiscarded ? eventOf(run, "remove")?.atMs : undefined);
+  return endingOf({ ...run, startFailedAtMs }, latest(life), isPodman);
 }
 
-/** When the passing of time alone may next change the judgement on a container that has restarted. */
-export function nextReviewMs({ State, RestartCount = 0 }: Container, nowMs: number): number {
-  const atMs = msOf(State.Status === "running" ? State.StartedAt : State.FinishedAt) + STEADY_AFTER_MS;
-  return RestartCount > 0 && atMs > nowMs ? atMs : Infinity;
+export function isRemovedAutomatically({ container, isInspected, run, removedAtMs }: Life): boolean {
+  if (removedAtMs === undefined) return false;
+  if (isInspected) return container.HostConfig?.AutoRemove === true;
+  const end = eventOf(run, "exit") ?? eventOf(run, "create");
+  return end !== undefined && removedAtMs - end.atMs <= REMOVED_AT_ONCE_MS;
 }
 
-function lastRunMs({ State }: Container, nowMs: number): number {
-  return (State.Status === "running" ? nowMs : msOf(State.FinishedAt)) - msOf(State.StartedAt);
-}
-
-function msOf(time: string | undefined): number {
-  return Date.parse(time ?? "") || 0;
+/** The failure of a container that its restart policy keeps restarting. */
+export function restartLoopOf(life: Life, ending: Ending | undefined, nowMs: number): Reason | undefined {
+  const { RestartCount = 0, State } = life.container;
+  if (RestartCount - life.steadyRestarts < LOOP_LENGTH || life.removedAtMs !== undefined) return undefined;
+  // Podman has no status `restarting`, so only time shows that no restart follows an exit.
+  const mayRestart = ending?.status !== undefined && ending.kind !== "stop" && nowMs - ending.atMs < STEADY_AFTER_MS;
+  if (!mayRestart && !["running", "restarting"].includes(State.Status)) return undefined;
+  const status = State.ExitCode || life.lastExitStatus;
+  const output = status === undefined ? "" : `it ${describeExit(status, State.OOMKilled === true)}`;
+  return { cause: LOOP_CAUSE, output };
 }

@@ -3,8 +3,8 @@ import { formatAddress } from "@patina/endpoints";
 import { expect, test } from "vitest";
 import { sharedNameWarnings } from "./compose-names.js";
 import type { Container, ContainerSettings } from "./container.js";
+import { isDraining, signalNumber } from "./runs.js";
 import { servicesOf } from "./services.js";
-import { signalMeansStopping } from "./stop-signal.js";
 
 const USUAL: ContainerSettings = { host: "w.example", isInternal: false, network: undefined, composeNames: undefined };
 const APP = { "patina.app": "web" };
@@ -178,7 +178,13 @@ test.each([
   ["SIGQUIT", "9", true],
 ])("with the stop signal %s, signal %s ends it: %s", (StopSignal, signal, isEnd) => {
   const it = container({}, [], { Config: StopSignal === undefined ? {} : { StopSignal } });
-  expect([signalMeansStopping(it, signal, 0), signalMeansStopping(it, signal, 121_000)]).toEqual([isEnd, false]);
+  const run = { events: [{ kind: "signal", atMs: 0, value: signalNumber(signal) }] } as const;
+  expect([isDraining(run, it, 0), isDraining(run, it, 121_000)]).toEqual([isEnd, false]);
+});
+
+test.each(["SERVICE_TAGS", "SERVICE_80_TAGS", "patina.tags"])("an escaped comma in %s stays in its tag", (label) => {
+  const it = container({ ...APP, [label]: String.raw`middlewares=zip\,office, v2,a\b` }, [":1:80"]);
+  expect(servicesOf([it], USUAL).services[0]?.tags).toEqual(["middlewares=zip,office", "v2", String.raw`a\b`]);
 });
 
 test("a label gives a weight, and a bad one is reported and leaves no container out", () => {

@@ -6,7 +6,14 @@
 import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
 import type { DiscoveredService, Listing } from "../listing.js";
-import { type ContainerSettings, type JudgedContainer, nameOf, shortId, UNIT_LABEL } from "./container.js";
+import {
+  type Container,
+  type ContainerSettings,
+  type JudgedContainer,
+  nameOf,
+  shortId,
+  UNIT_LABEL,
+} from "./container.js";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
 import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.js";
 import { isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.js";
@@ -37,6 +44,25 @@ export function servicesOf(containers: readonly JudgedContainer[], settings: Con
 }
 
 /**
+ * The apps that a container would serve at a port, which tells a server from a job. If only its labels are known, it has
+ * a port if they name or check one.
+ */
+export function appsWithPort(container: Container, all: readonly Container[], settings: ContainerSettings): string[] {
+  const shared = withSharedNetwork(container, all);
+  const context = { container: shared, labels: labelsOf(container), settings, say: (): void => undefined };
+  const hasPort = ({ port }: NamedService): boolean => {
+    if (container.HostConfig === undefined) return (port ?? context.labels["patina.check"]) !== undefined;
+    if (port === undefined) return false;
+    return settings.isInternal || reachableAddressOf(shared, port, settings).place !== undefined;
+  };
+  try {
+    return isIgnored(context) ? [] : nameServices(context).flatMap((it) => (hasPort(it) ? [it.name] : []));
+  } catch {
+    return []; // A container with an invalid label is left out.
+  }
+}
+
+/**
  * Skips ignored containers, and the one-off containers of `compose run`, which have a service's labels but do not serve
  * it.
  */
@@ -57,7 +83,8 @@ function buildService(
   const say = (problem: string): void => context.say(`of ${name} ${problem}`);
   // `place` is the address and port to register, or undefined if no other host can connect.
   const found = reachableAddressOf(container, port, settings);
-  const { place } = found;
+  const isAddressLost = hasLostAddress(found, context);
+  const place = isAddressLost ? undefined : found.place;
   reportAddress(found, labels, say);
 
   const tags = tagsFromLabels(labels, port);
@@ -89,7 +116,7 @@ function buildService(
     checks: [...service.checks, ...extraChecks],
     ...stateOf(container),
     container: { name: nameOf(container), image: container.Config.Image ?? "", unit: labels[UNIT_LABEL] },
-    isUnreachable: place === undefined && !hasLostAddress(context),
+    isUnreachable: place === undefined && !isAddressLost,
     run: container.State.StartedAt,
     isPublished: !isDirect(container, settings),
   };
@@ -99,9 +126,9 @@ function buildService(
  * Whether the container crashed before the registrar saw the address that the engine chose for it. Its row then gets
  * the worker's address, because a machine without an address is not counted as failing.
  */
-function hasLostAddress({ container: { crash, State, HostConfig }, settings }: ContainerContext): boolean {
-  const isChosenAtStart = settings.isInternal || HostConfig?.PublishAllPorts === true;
-  return crash !== undefined && State.Status !== "running" && isChosenAtStart;
+function hasLostAddress({ place }: AddressResult, { container, settings }: ContainerContext): boolean {
+  if (container.crash === undefined || container.State.Status === "running") return false;
+  return place === undefined ? settings.isInternal || container.HostConfig === undefined : place.port === 0;
 }
 
 function reportAddress({ place, problem }: AddressResult, labels: Labels, say: ContainerContext["say"]): void {
@@ -116,7 +143,8 @@ function reportAddress({ place, problem }: AddressResult, labels: Labels, say: C
 
 function tagsFromLabels(labels: Labels, port: number | undefined): string[] {
   const tagList = labels[`SERVICE_${port}_TAGS`] ?? labels["patina.tags"] ?? labels["SERVICE_TAGS"] ?? "";
-  const tags = tagList.split(",").map((tag) => tag.trim());
+  // As in Registrator, `\,` is a comma inside a tag.
+  const tags = tagList.split(/(?<!\\),/).map((tag) => tag.replaceAll("\\,", ",").trim());
   return tags.filter((tag) => tag !== "");
 }
 
@@ -144,12 +172,12 @@ function traefikTags({ container, labels, settings, say }: ContainerContext): st
     .sort();
 }
 
-function stateOf({ State, crash }: JudgedContainer): Pick<DiscoveredService, "state" | "failure" | "stateCause"> {
-  const { Status, Health, ExitCode = 0 } = State;
+function stateOf(container: JudgedContainer): Pick<DiscoveredService, "state" | "failure" | "stateCause"> {
+  const { State, crash, ending } = container;
+  const { Status, Health } = State;
   if (crash !== undefined) return { state: "stopped", failure: crash };
-  if (Status === "created") return { state: "created", stateCause: "the container has not been started" };
-  if (Status === "exited") return { state: "stopped", stateCause: `the container exited with status ${ExitCode}` };
-  if (Status !== "running") return { state: "stopped", stateCause: `the container is ${Status}` };
+  if (Status === "created") return { state: "created", stateCause: ending ?? "the container has not been started" };
+  if (Status !== "running") return { state: "stopped", stateCause: ending ?? `the container is ${Status}` };
   if (Health?.Status === "unhealthy")
     return { state: "stopped", failure: { cause: "HEALTHCHECK fails", output: Health.Log?.at(-1)?.Output ?? "" } };
   if (Health?.Status === "starting") return { state: "created", stateCause: "HEALTHCHECK has not passed yet" };

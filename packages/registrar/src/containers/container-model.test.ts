@@ -1,0 +1,374 @@
+/** Which ends of a container are failures, and for how long. Each listing is judged by a newly started registrar. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { type RunOptions, SimulatedEngine } from "../testing/simulated-engine.js";
+import { WatchedEngine } from "../testing/watched-engine.js";
+import { REMOVED_MAX } from "./container-model.js";
+
+const [HOUR, DAY] = [3600, 86_400];
+const CRASHED = "FAILING the container exited with status 1";
+const LOOPING = "FAILING the container keeps restarting: it exited with status 1";
+const EXITED = "the container exited with status 1";
+const STOPPED = "the container was stopped, and exited with status 1";
+const QUADLET = { unit: "web.service" };
+let dir: string;
+let engine: SimulatedEngine;
+let watched: WatchedEngine;
+
+beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "patina-model-"))));
+afterEach(() => rmSync(dir, { recursive: true }));
+
+function useEngine(isPodman: boolean): void {
+  beforeEach(() => {
+    engine = new SimulatedEngine(isPodman);
+    watched = new WatchedEngine(engine, dir);
+  });
+}
+
+/** Lets `seconds` pass, and returns the state of each row. */
+function rows(seconds = 0): string[] {
+  engine.nowMs += seconds * 1000;
+  watched.restartRegistrar();
+  return watched.list().map(({ failure, stateCause = "healthy", isUnreachable }) => {
+    if (failure === undefined) return stateCause;
+    expect(isUnreachable).toBe(false); // A machine without an address would not count as failing.
+    return `FAILING ${[failure.cause, failure.output].filter(Boolean).join(": ")}`;
+  });
+}
+
+/** Starts a container, and lets it serve steadily. */
+function serve(name: string, options?: RunOptions): void {
+  engine.run(name, options);
+  rows();
+  rows(11);
+}
+
+function crashAfter(seconds: number, name: string, options?: RunOptions): string[] {
+  engine.run(name, options);
+  rows();
+  engine.nowMs += seconds * 1000;
+  engine.exit(name, 1);
+  return rows();
+}
+
+function loseEvents(): void {
+  engine.events.length = 0;
+}
+
+for (const isPodman of [false, true]) {
+  const name = isPodman ? "Podman" : "Docker";
+
+  describe(`the end of a run under ${name}`, () => {
+    useEngine(isPodman);
+
+    test.each([0, 130, 137, 143])("the exit status %i is shown, and is no failure", (status) => {
+      serve("a");
+      engine.exit("a", status);
+      expect(rows()).toEqual([`the container exited with status ${status}`]);
+    });
+
+    test("a crash is a failure for a week, even if its event was missed", () => {
+      serve("a");
+      engine.exit("a", 1);
+      loseEvents();
+      expect([rows(), rows(6 * DAY), rows(DAY)]).toEqual([[CRASHED], [CRASHED], [EXITED]]);
+    });
+
+    test("a memory kill is a failure", () => {
+      serve("a");
+      engine.exit("a", 137, "oom");
+      expect(rows()).toEqual(["FAILING the container ran out of memory, and exited with status 137"]);
+    });
+
+    test("a stop request takes the traffic at once, and excuses only that run", () => {
+      serve("a");
+      engine.beginStop("a");
+      expect(rows(12)).toEqual(["the container is stopping"]);
+      engine.finishStop("a", 1);
+      expect(rows()).toEqual([STOPPED]);
+      engine.start("a");
+      engine.exit("a", 1);
+      loseEvents();
+      expect(rows()).toEqual([CRASHED]);
+    });
+
+    test("a container that runs again is listed although its exit and start were missed", () => {
+      serve("a", { restart: "unless-stopped" });
+      engine.beginStop("a");
+      rows();
+      engine.finishStop("a", 0);
+      engine.start("a");
+      loseEvents();
+      expect(rows()).toEqual(["healthy"]);
+    });
+
+    test("a reload signal neither takes the traffic nor excuses a later crash", () => {
+      serve("a", { restart: "unless-stopped" });
+      engine.signal("a", 1);
+      expect(rows()).toEqual(["healthy"]);
+      engine.exit("a", 1);
+      expect([rows(), rows(HOUR)]).toEqual([[CRASHED], [CRASHED]]);
+    });
+
+    test("a container that stays down despite its restart policy may have been stopped unseen", () => {
+      serve("a", { restart: "always" });
+      engine.exit("a", 1);
+      loseEvents();
+      expect(rows(60)).toEqual([EXITED]);
+    });
+
+    test("a failed start is a failure although the run before it was stopped on request", () => {
+      serve("a", { restart: "unless-stopped" });
+      engine.stop("a", 0);
+      rows();
+      engine.failToStart("a", "no such file or directory");
+      expect(rows(30 * DAY)).toEqual(["FAILING the container could not be started: no such file or directory"]);
+      engine.start("a");
+      expect(rows()).toEqual(["healthy"]);
+    });
+
+    test.each([
+      [1, EXITED],
+      [255, "FAILING the container exited with status 255"],
+    ])("the status %i across a reboot gives: %s", (status, wanted) => {
+      serve("a");
+      engine.exit("a", status);
+      loseEvents();
+      watched.restartRegistrar("second");
+      expect(rows()).toEqual([wanted]);
+    });
+
+    test("a crash from before a reboot stays a failure", () => {
+      crashAfter(20, "a");
+      watched.restartRegistrar("second");
+      expect(rows()).toEqual([CRASHED]);
+    });
+
+    test("a restart loop gets no traffic until the container stays up, and a later restart is no loop", () => {
+      serve("a", { restart: "always" });
+      const restartOnce = (): string[] => (engine.exit("a", 1), engine.restart("a"), rows(1));
+      expect([restartOnce(), restartOnce(), restartOnce()]).toEqual([["healthy"], ["healthy"], [LOOPING]]);
+      expect([rows(10), restartOnce()]).toEqual([["healthy"], ["healthy"]]);
+    });
+  });
+
+  describe(`a failure under ${name}`, () => {
+    useEngine(isPodman);
+
+    test.each([{ rm: true }, QUADLET])("outlives its container for an hour with %j", (options) => {
+      expect([crashAfter(20, "a", options), rows(HOUR - 1), rows(1)]).toEqual([[CRASHED], [CRASHED], []]);
+    });
+
+    test("ends when a person removes the container", () => {
+      crashAfter(20, "a");
+      engine.remove("a");
+      expect(rows()).toEqual([]);
+    });
+
+    test("ends when a successor, which gets its traffic at once, has served for ten seconds", () => {
+      crashAfter(20, "a", QUADLET);
+      engine.run("a", QUADLET);
+      expect([rows(), rows(9), rows(1)]).toEqual([[CRASHED, "healthy"], [CRASHED, "healthy"], ["healthy"]]);
+    });
+
+    test("outlasts a successor that is stopped early, and ends with the next", () => {
+      crashAfter(20, "a", { rm: true });
+      engine.run("b", { rm: true });
+      rows();
+      engine.stop("b", 0);
+      expect(rows(60)).toEqual([CRASHED]);
+      serve("b", { rm: true });
+      expect(rows()).toEqual(["healthy"]);
+    });
+
+    test.each([
+      ["one unit", () => "a", QUADLET],
+      ["random names", (n: number) => `a${n}`, { rm: true }],
+    ])("is one row throughout a loop of fresh containers with %s", (_, nameOf, options) => {
+      const seen = [1, 2, 3, 4].map((n) => crashAfter(3, nameOf(n), options));
+      expect(seen).toEqual([[CRASHED], [CRASHED], [LOOPING], [LOOPING]]);
+      serve(nameOf(5), options);
+      expect(rows()).toEqual(["healthy"]);
+    });
+
+    test("lasts through a loop whose supervisor removes each container itself", () => {
+      for (let n = 0; n < 3; n++) {
+        crashAfter(3, "a");
+        engine.remove("a");
+      }
+      engine.run("a");
+      expect([rows(), rows(10)]).toEqual([[LOOPING, "healthy"], ["healthy"]]);
+    });
+
+    test("is found in a loop that never served, and whose containers were never inspected", () => {
+      const failOnce = (): string[] => {
+        engine.run("a", { ...QUADLET, labels: { "patina.check": "tcp" } });
+        engine.exit("a", 1);
+        return rows(1);
+      };
+      expect([failOnce(), failOnce(), failOnce()]).toEqual([[], [], [LOOPING]]);
+    });
+
+    test("is ended by one new container each, and by no older replica", () => {
+      for (const it of ["a", "b", "replica"]) serve(it);
+      for (const it of ["a", "b"]) engine.exit(it, 1);
+      expect(rows(60)).toEqual([CRASHED, CRASHED, "healthy"]);
+      serve("new");
+      expect(rows(60)).toEqual([EXITED, CRASHED, "healthy", "healthy"]);
+    });
+
+    test("is not ended by the restart of another unit, nor by the repair of one", () => {
+      const [first, second] = [{ unit: "a.service" }, { unit: "b.service" }];
+      serve("a", first);
+      serve("b", second);
+      engine.exit("a", 1);
+      engine.stop("b", 0);
+      serve("b", second);
+      expect(rows()).toEqual([CRASHED, "healthy"]);
+      engine.exit("b", 1);
+      expect(crashAfter(1, "b", second)).toEqual([CRASHED, CRASHED]);
+      serve("b", second);
+      expect(rows()).toEqual([CRASHED, "healthy"]);
+    });
+
+    test.each([
+      ["was stopped before the crash", ["old", "a"], 0, EXITED],
+      ["was stopped after the crash", ["a", "old"], 0, CRASHED],
+      ["has crashed too", ["old", "a"], 1, CRASHED],
+    ])("and the start of a container that %s", (_, order, status, wanted) => {
+      for (const it of ["a", "old"]) serve(it);
+      for (const it of order) engine.exit(it, it === "a" ? 1 : status);
+      rows();
+      engine.start("old");
+      rows();
+      expect(rows(11)).toEqual([wanted, "healthy"]);
+    });
+
+    test("is not displaced by the many containers that are removed after it", () => {
+      crashAfter(20, "a", { rm: true });
+      for (let n = 0; n < 2 * REMOVED_MAX; n++) {
+        engine.run(`job${n}`, { app: "other", rm: true, labels: { "patina.port": "80" } });
+        engine.exit(`job${n}`, 0);
+      }
+      expect(rows()).toEqual([CRASHED]);
+      expect(watched.model.livesOfServers()).toHaveLength(REMOVED_MAX);
+    });
+  });
+
+  describe(`a container that never served under ${name}`, () => {
+    useEngine(isPodman);
+
+    test.each([
+      ["a port", {}, 60, CRASHED],
+      ["a port that the engine chooses", { port: null, labels: { "patina.check": "tcp" } }, 60, CRASHED],
+      ["no port", { port: 0 }, 60, EXITED],
+      ["another app", { app: "other" }, 60, EXITED],
+      ["an app that last served over an hour ago", {}, HOUR + 1, EXITED],
+    ])("with %s", (_, options, seconds, wanted) => {
+      serve("v1");
+      engine.stop("v1", 0);
+      rows();
+      engine.remove("v1");
+      rows(seconds);
+      engine.run("v2", options);
+      engine.exit("v2", 1);
+      expect([rows(), rows(2 * HOUR)]).toEqual([[wanted], [wanted]]);
+    });
+
+    test("fails if it is gone before its inspection, and the last container with its name had a port", () => {
+      serve("a", QUADLET);
+      engine.stop("a", 0);
+      engine.run("a", QUADLET);
+      engine.exit("a", 1);
+      engine.run("job", { rm: true, port: 0 });
+      engine.exit("job", 2);
+      expect(rows(5)).toEqual([CRASHED]);
+      expect(watched.list()).toMatchObject([{ port: 8080, container: { name: "a", image: "tiny", ...QUADLET } }]);
+    });
+
+    test.each([
+      [{}, "FAILING the container could not be started: port is already allocated"],
+      [{ rm: true }, "FAILING the container could not be started"],
+    ])("fails if the engine cannot start it with %j", (options, wanted) => {
+      serve("v1");
+      engine.create("v2", options);
+      expect(rows()).toEqual(["healthy", "the container has not been started"]);
+      engine.failToStart("v2", "port is already allocated");
+      expect(rows()).toEqual(["healthy", wanted]);
+    });
+
+    test("is a leftover if it ended before the registrar's first start", () => {
+      for (const it of ["old1", "old2", "old3"]) {
+        engine.run(it);
+        engine.exit(it, 1);
+      }
+      engine.create("unstarted", { app: "other" });
+      engine.failToStart("unstarted", "no such file or directory");
+      engine.nowMs += 120_000;
+      loseEvents();
+      engine.run("a", { app: "other" });
+      expect([...rows(), ...rows(1)].filter((it) => it.startsWith("FAILING"))).toEqual([]);
+    });
+  });
+}
+
+describe("under Docker", () => {
+  useEngine(false);
+
+  test("a container that ignores its stop signal gets its traffic back, and can still crash", () => {
+    serve("a");
+    engine.signal("a", 15);
+    expect([rows(119), rows(2)]).toEqual([["the container is stopping"], ["healthy"]]);
+    engine.exit("a", 1);
+    expect(rows()).toEqual([CRASHED]);
+  });
+
+  test("a removed container's memory kill is known from its event", () => {
+    serve("a", { rm: true });
+    engine.exit("a", 137, "oom");
+    expect(rows(60)).toEqual(["FAILING the container ran out of memory, and exited with status 137"]);
+  });
+
+  test("a removed container shows its exit status for a moment", () => {
+    serve("a", { rm: true });
+    engine.stop("a", 1);
+    expect([rows(), rows(3)]).toEqual([[STOPPED], []]);
+  });
+
+  test("a restart is no crash, even if its start arrives before the next inspection", () => {
+    serve("a");
+    engine.stop("a", 1);
+    const outdated = new Map(engine.containers);
+    engine.start("a");
+    for (const [name, container] of outdated) engine.containers.set(name, container);
+    expect(rows()).toEqual([EXITED]);
+  });
+
+  test("a restart loop has an address even if the container was never seen running", () => {
+    engine.run("a", { restart: "always" });
+    for (let n = 0; n < 8; n++) engine.restart("a");
+    engine.exit("a", 1);
+    engine.setState("a", { Status: "restarting" });
+    expect(rows(60)).toEqual([LOOPING]);
+  });
+});
+
+describe("under Podman", () => {
+  useEngine(true);
+
+  test("a stop that is too quick to see is known from the inspection", () => {
+    serve("a");
+    engine.stop("a", 1);
+    expect(rows()).toEqual([STOPPED]);
+  });
+
+  test("a removed container that was killed keeps a row with its status, until it has a successor", () => {
+    serve("a", QUADLET);
+    engine.exit("a", 137, "oom");
+    expect(rows(60)).toEqual(["the container exited with status 137"]);
+    serve("a", QUADLET);
+    expect(rows()).toEqual(["healthy"]);
+  });
+});

@@ -1,0 +1,75 @@
+/**
+ * What the registrar saves about containers. The fixture has the state file that a registrar of version 0.6.0
+ * (467b11b62) wrote about four containers of a real Podman, and their ids, names and states from its last inspection.
+ */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { SETTINGS } from "../testing/watched-engine.js";
+import { ContainerModel } from "./container-model.js";
+import type { Container } from "./container.js";
+import { SavedLives } from "./saved-lives.js";
+
+const released = JSON.parse(readFileSync(new URL("../testing/467b11b62.json", import.meta.url), "utf8")) as {
+  readonly state: string;
+  readonly containers: readonly Omit<Container, "Config">[];
+};
+const RESTARTED_MS = Date.parse("2027-01-04T04:00:00Z");
+let dir: string;
+let path: string;
+
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), "patina-saved-lives-"));
+  path = join(dir, "containers-iad-1.json");
+});
+afterEach(() => rmSync(dir, { recursive: true }));
+
+/** Starts a registrar that lists the fixture's containers once, and returns each one's name, status and failure. */
+function listOnce(Config: Container["Config"] = {}, stateDir = dir): { rows: unknown[]; problems: string[] } {
+  const saved = new SavedLives({ dir: stateDir, worker: "iad-1" }, "boot");
+  const model = new ContainerModel(SETTINGS, saved.read(RESTARTED_MS));
+  const inspections = released.containers.map((it) => ({ ...it, Config }));
+  const existingIds = new Set(inspections.map(({ Id }) => Id));
+  const judged = model.judge({ inspections, existingIds, isPodman: true }, RESTARTED_MS);
+  saved.write(model.livesOfServers());
+  const rows = judged.map(({ Name, State, crash }) => [Name, State.ExitCode, crash?.cause]);
+  return { rows, problems: saved.takeProblems() };
+}
+
+test("a crashed container of 0.6.0 still counts as failing, unlike one that was replaced after the same exit", () => {
+  writeFileSync(path, released.state);
+  const rows = [
+    ["/replaced", 1, undefined],
+    ["/crashed", 1, "the container exited with status 1"],
+    ["/stopped", 143, undefined],
+    ["/successor", 0, undefined],
+  ];
+  expect(listOnce()).toEqual({ rows, problems: [] });
+  expect(listOnce()).toEqual({ rows, problems: [] });
+});
+
+test("the file keeps everything that 0.6.0 reads after a downgrade", () => {
+  writeFileSync(path, released.state);
+  listOnce();
+  const inMilliseconds = released.state.replaceAll(/("idleSince":"[^.]+\.\d{3})\d+/g, "$1");
+  const exited = (text: string): unknown[] => (JSON.parse(text) as unknown[]).slice(0, 3);
+  expect(exited(readFileSync(path, "utf8"))).toMatchObject(exited(inMilliseconds));
+});
+
+test("a container's other variables and labels are not saved", () => {
+  writeFileSync(path, released.state);
+  listOnce({ Env: ["SERVICE_NAME=shop", "SERVICE_TOKEN=secret", "PASSWORD=secret"], Labels: { key: "secret" } });
+  expect(readFileSync(path, "utf8")).toContain("SERVICE_NAME=shop");
+  expect(readFileSync(path, "utf8")).not.toContain("secret");
+});
+
+test.each([
+  ["{", "", "are forgotten"],
+  ['[["a",{"served":[],"life":{}}]]', "", "are forgotten"],
+  ["[]", "containers-iad-1.json", "--state"],
+])("unusable state %# is reported, and stops no container", (text, below, problem) => {
+  writeFileSync(path, text);
+  const { rows, problems } = listOnce({}, join(dir, below));
+  expect([rows.length, problems]).toEqual([4, [expect.stringContaining(problem)]]);
+});

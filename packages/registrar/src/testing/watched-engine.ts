@@ -1,0 +1,39 @@
+/** Shows a simulated engine to the registrar's model, as the source for `--docker` does with a real one. */
+import { ContainerModel } from "../containers/container-model.js";
+import { SavedLives } from "../containers/saved-lives.js";
+import { servicesOf } from "../containers/services.js";
+import type { DiscoveredService } from "../listing.js";
+import type { SimulatedEngine } from "./simulated-engine.js";
+
+export const SETTINGS = { host: "w", isInternal: false, network: undefined, composeNames: undefined };
+
+export class WatchedEngine {
+  model = new ContainerModel(SETTINGS);
+  readonly #engine: SimulatedEngine;
+  readonly #state: { readonly dir: string; readonly worker: string };
+  #boot = "first";
+
+  /** The registrar saves its state in `dir`. */
+  constructor(engine: SimulatedEngine, dir: string) {
+    this.#engine = engine;
+    this.#state = { dir, worker: "w" };
+  }
+
+  restartRegistrar(boot = this.#boot): void {
+    new SavedLives(this.#state, this.#boot).write(this.model.livesOfServers());
+    this.#boot = boot;
+    this.model = new ContainerModel(SETTINGS, new SavedLives(this.#state, boot).read(this.#engine.nowMs));
+  }
+
+  /** Delivers the waiting events, and lists the services. Each running container passes its checks. */
+  list(): readonly DiscoveredService[] {
+    const { events, containers, isPodman, nowMs } = this.#engine;
+    for (const event of events.splice(0)) this.model.noteEvent(event);
+    const inspections = [...containers.values()];
+    const existingIds = new Set(inspections.map(({ Id }) => Id));
+    const { services } = servicesOf(this.model.judge({ inspections, existingIds, isPodman }, nowMs), SETTINGS);
+    const healthy = services.filter(({ state, port }) => state === "started" && port);
+    this.model.noteChecks(({ Id }) => healthy.flatMap(({ id, app }) => (id === Id ? [app] : [])), nowMs);
+    return services;
+  }
+}

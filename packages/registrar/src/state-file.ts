@@ -7,7 +7,7 @@
  * - `reports`: the last update of each TTL check.
  * - `files`: the last valid content of each service file.
  * - `follows`: a marker that the registrar is mirroring a real Consul agent.
- * - `containers`: which containers have served, restarted or been asked to stop.
+ * - `containers`: what the registrar has seen of each container, for an hour beyond its removal.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

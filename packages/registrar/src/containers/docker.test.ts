@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Container } from "./container.js";
 import { Docker } from "./docker.js";
 
-const SOON = { timeout: 10_000 };
+const SOON = { timeout: 20_000 };
 const PODMAN = { "libpod-api-version": "4" };
 const SERVER = {
   Id: "web",

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
+import { asAppError } from "@patina/base";
 import { afterEach, expect, test, vi } from "vitest";
 import type { ObjectStore } from "../object-store.js";
 import { openObjectStore } from "../open-object-store.js";
@@ -146,4 +147,19 @@ test("an archived object is reported as such, so that no new checkpoint builds o
       answer.writeHead(200, { ...facts, "x-amz-storage-class": kind }).end();
   const store = await storeThat([head("DEEP_ARCHIVE"), head("GLACIER_IR")]);
   expect([(await store.head("a"))?.isArchived, (await store.head("a"))?.isArchived]).toEqual([true, undefined]);
+});
+
+// The first two replies are MinIO's.
+test.each([
+  ["with the bucket's name", refusal(404, "NoSuchKey"), /seems to include a bucket's name.*Remove the bucket/],
+  [
+    "at MinIO's console",
+    refusal(400, "InvalidArgument", "<Message>S3 API Requests must be made to API port.</Message>"),
+    /is MinIO's web console.*9000/,
+  ],
+  ["with an unknown fault", refusal(400, "Unheard"), /Check endpoint=/],
+])("an endpoint %s gets a remedy that also helps in `checkpoint doctor`", async (_, step, wanted) => {
+  const error = await (await storeThat([step])).now().then(() => undefined, asAppError);
+  expect(`${error?.message} ${error?.hint}`).toMatch(wanted);
+  expect([error?.code, error?.hint?.includes("doctor")]).toEqual(["object-store", false]);
 });

@@ -93,6 +93,12 @@ export const NOT_S3: Remedy = {
   hint: "Correct the endpoint, or remove the proxy or login page in front of it.",
 };
 
+export const CONSOLE_PORT: Remedy = {
+  code: "object-store",
+  what: "the endpoint is MinIO's web console instead of its S3 API",
+  hint: "Put the port of MinIO's API into endpoint=. By default, it is 9000.",
+};
+
 export const CORRUPT: Remedy = {
   code: "object-store-corrupt",
   what: "bytes changed in transit or in the store",
@@ -108,7 +114,7 @@ const REGION: Remedy = {
 const UNSUPPORTED: Remedy = {
   code: "object-store-unsupported",
   what: "the store does not support create-only writes (If-None-Match)",
-  hint: "Use a store that does, or add create_only=0 to its URL. `patina checkpoint doctor` says what that risks.",
+  hint: "Use a store that does, or add create_only=0 to its URL, and run one restore at a time.",
 };
 
 /** The remedies by error name, which comes from the S3 server, the SDK, Node or `request-errors.ts`. */
@@ -137,6 +143,13 @@ export const REMEDIES: Readonly<Record<string, Remedy>> = {
     code: "object-store-bucket-absent",
     what: "the bucket does not exist",
     hint: "Create it, or correct its name in the URL.",
+  },
+  // The store handles a missing object itself. What remains is a request for the bucket that the server has taken for
+  // one for an object, because the bucket's name arrived twice.
+  NoSuchKey: {
+    code: "object-store",
+    what: "the endpoint seems to include a bucket's name",
+    hint: "Remove the bucket from the path or host name in endpoint=. It belongs only after s3://.",
   },
   RequestTimeTooSkewed: {
     code: "object-store-clock",

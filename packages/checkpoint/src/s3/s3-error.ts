@@ -9,6 +9,7 @@
 import { AppError, messageOf } from "@patina/base";
 import type { StoreFailure } from "../store-failure.js";
 import {
+  CONSOLE_PORT,
   CORRUPT,
   DENIED,
   EXPIRED,
@@ -66,6 +67,8 @@ export function s3Error(
 function remedyOf(thrown: unknown): Remedy | undefined {
   const byName = REMEDIES[nameOf(thrown)];
   if (byName !== undefined) return byName;
+  // MinIO gives this error the general name `InvalidArgument`.
+  if (messageOf(thrown).includes("must be made to API port")) return CONSOLE_PORT;
   const status = statusOf(thrown);
   if (status !== undefined && REMEDIES_BY_STATUS[status] !== undefined) return REMEDIES_BY_STATUS[status];
   if (status === 200) return NOT_S3; // The SDK took the reply for success, and then could not parse it.
@@ -86,7 +89,7 @@ function redirectSuffix(thrown: unknown): string {
 }
 
 function hintFor(remedy: Remedy | undefined, proxyWarning: string | undefined): string {
-  if (remedy === undefined) return "Run `patina checkpoint doctor` on the store.";
+  if (remedy === undefined) return "Check endpoint= and region= in the store's URL, and the store's own log.";
   const mayNeedProxy = remedy === UNREACHABLE || remedy === TIMEOUT;
   return mayNeedProxy && proxyWarning !== undefined ? `${proxyWarning}.` : remedy.hint;
 }

@@ -22,6 +22,8 @@ export interface Attempt {
   readonly addressesOf: AddressLookup;
   /** Aborting this signal closes the attempt's connections. */
   readonly signal: AbortSignal;
+  /** Keeps the connections open until `work` has ended or the check times out, without delaying the result. */
+  readonly keepOpenFor: (work: Promise<void>) => void;
 }
 
 /** Resolves once the connection is open, including the TLS handshake if the check uses TLS. */

@@ -41,7 +41,10 @@ class OneRequestAgent extends Agent {
 export async function sendRequest(attempt: Attempt, checkRequest: CheckRequest): Promise<Reply> {
   const { check, signal } = attempt;
   const { url, method, body } = checkRequest;
-  const headers = { ...checkRequest.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
+  const headers = {
+    ...encodedHeaders(checkRequest),
+    ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }),
+  };
   const defaultPort = DEFAULT_PORTS[url.protocol];
   if (defaultPort === undefined) throw new Error(`${url.protocol} is not HTTP`);
   const socket = await dial(attempt, url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || defaultPort));
@@ -53,8 +56,18 @@ export async function sendRequest(attempt: Attempt, checkRequest: CheckRequest):
     url.protocol === "https:"
       ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: new OneRequestAgent() })
       : plainRequest(url, { ...options, createConnection: () => forFirstRequest(socket) });
-  request.on("error", () => undefined).end(body); // Closing the connection raises an error.
+  request.on("error", () => undefined).end(Buffer.from(body)); // Closing the connection raises an error.
   return replyTo(request);
+}
+
+/**
+ * Node writes each character of a header as one byte, and rejects those outside Latin-1, so such a value is spelt as its
+ * UTF-8 bytes. Other values keep the encoding that releases up to 0.6.0 gave them: UTF-8 with a body, and else Latin-1.
+ */
+function encodedHeaders({ headers, body }: CheckRequest): Record<string, string> {
+  const encode = (value: string): string =>
+    body !== "" || /[\u{100}-\u{10FFFF}]/u.test(value) ? Buffer.from(value).toString("latin1") : value;
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, encode(value)]));
 }
 
 /**

@@ -4,12 +4,15 @@
  * Patina too.
  */
 import type { IncomingMessage } from "node:http";
-import type { Attempt } from "./connection.js";
+import { type Attempt, within } from "./connection.js";
 import { type CheckRequest, sendRequest } from "./http-request.js";
 import type { Result } from "./tally.js";
 
 /** A check fails if its redirects need more requests than this. */
 const REQUESTS_MAX = 10;
+/** A body that the result does not need is still read, within these limits, because servers log a hang-up as an error. */
+const DISCARDED_CHARS_MAX = 256 << 10;
+const DISCARD_WITHIN_MS = 1000;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USUAL_HEADERS = { "user-agent": "Consul Health Check", accept: "text/plain, text/*, */*" };
 /** These headers are dropped on a redirect to another host. */
@@ -25,13 +28,15 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
   for (let count = 0; count < REQUESTS_MAX; count++) {
     const { code, phrase, location, body } = await sendRequest(attempt, checkRequest);
     if (check.redirects === "follow" && REDIRECTS.has(code) && location !== undefined) {
-      body?.destroy();
+      discard(attempt, body);
       checkRequest = redirected(checkRequest, code, location);
       continue;
     }
     const statusLine = `${code} ${phrase}`.trim();
-    if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300))
+    if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300)) {
+      discard(attempt, body);
       return { status: "passing", output: statusLine };
+    }
     const text = body === undefined ? "" : await beginningOf(body, check.outputCharsMax);
     // As in Consul, 429 (Too Many Requests) is only a warning.
     return {
@@ -49,6 +54,13 @@ function redirected(before: CheckRequest, code: number, location: string): Check
   // Statuses 307 and 308 repeat the method and the body. Other redirects turn any request except HEAD into a GET.
   const { method, body } = code >= 307 || before.method === "HEAD" ? before : { method: "GET", body: "" };
   return { url, method, body, headers: Object.fromEntries(headers) };
+}
+
+function discard({ check, keepOpenFor }: Attempt, body: IncomingMessage | undefined): void {
+  if (body === undefined) return;
+  // A server that handles one request at a time must be free again for the next probe, or for a redirect's request.
+  const withinMs = Math.min(DISCARD_WITHIN_MS, check.intervalMs / 2, check.timeoutMs / 2);
+  keepOpenFor(within(withinMs, beginningOf(body, DISCARDED_CHARS_MAX)).then(() => void body.destroy()));
 }
 
 async function beginningOf(response: IncomingMessage, charsMax: number): Promise<string> {

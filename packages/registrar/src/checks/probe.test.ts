@@ -1,7 +1,9 @@
 /** Probes against real servers. The comparison with a real Consul, which also has gRPC, is in `ops/e2e`. */
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type RequestListener, type ServerResponse } from "node:http";
 import { type AddressInfo, createServer as createRawServer } from "node:net";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { must } from "@patina/base";
 import { type Dialect, readService } from "@patina/consul-protocol";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -82,4 +84,61 @@ test.each([
   await once(script.listen(0, own.host), "listening");
   const http = `http://${own.host}:${(script.address() as AddressInfo).port}/`;
   expect((await run({ http })).split(" ")[0]).toBe(wanted);
+});
+
+/** Returns the URL of a server that lasts for one test. */
+async function serving(listener: RequestListener): Promise<string> {
+  const other = createServer(listener);
+  onTestFinished(() => other.close().closeAllConnections());
+  await once(other.listen(0, own.host), "listening");
+  return `http://${own.host}:${(other.address() as AddressInfo).port}/`;
+}
+
+/** Runs a check that passes, and returns the response whose body is still open. */
+async function openResponse(code: number, check: object = {}): Promise<ServerResponse> {
+  let open: ServerResponse | undefined;
+  const http = await serving((_, response) => {
+    open = response.writeHead(code, { location: `http://${own.host}:${own.port}/200` });
+    response.write("first part");
+  });
+  expect(await run({ http, ...check })).toMatch(/^passing/);
+  return must(open, "a response");
+}
+
+test.each([200, 302])("the body of a %i is still being read after the check has passed", async (code) => {
+  const startMs = performance.now();
+  const response = await openResponse(code);
+  // A whole probe gives a hang-up the time to arrive. On a busy computer, the second for the body may be over by then.
+  await run({ http: "/204" });
+  expect(response.destroyed && performance.now() - startMs < 900).toBe(false);
+});
+
+test("a body that stalls is given up long before the check's timeout", async () => {
+  const response = await openResponse(200, { timeout: "1h" });
+  await expect.poll(() => response.destroyed, { timeout: 20_000 }).toBe(true);
+});
+
+test("an endless body is read only in part", async () => {
+  const response = await openResponse(200);
+  const { socket } = response;
+  const chunk = Buffer.alloc(64 << 10);
+  const endless = new Readable({ read: () => void endless.push(chunk) });
+  await expect(pipeline(endless, response)).rejects.toThrow("Premature close");
+  // The kernel's buffers hold a few megabytes.
+  expect(socket?.bytesWritten).toBeLessThan(32 << 20);
+});
+
+test.each([
+  ["a – b 😀 é", "", "utf8"],
+  ["a – b 😀 é", "ü", "utf8"],
+  ["é", "", "latin1"],
+  ["é", "ü", "utf8"],
+] as const)("the header %s with the body '%s' is sent as %s", async (value, body, encoding) => {
+  const http = await serving((request, response) => {
+    const sent = Buffer.from(String(request.headers["x-note"]), "latin1").toString(encoding);
+    response.writeHead(500).write(`${sent}|`, () => request.pipe(response));
+  });
+  expect(await run({ http, method: "POST", body, header: { "X-Note": [value] } })).toContain(
+    `Output: ${value}|${body}`,
+  );
 });

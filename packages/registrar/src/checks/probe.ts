@@ -59,16 +59,20 @@ export async function probe(
     status,
     output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
   });
+  const remainingWork: Promise<void>[] = [];
+  const keepOpenFor = (work: Promise<void>): void => void remainingWork.push(work);
   try {
-    const attempt = { check, addressesOf, signal: probeOver.signal };
+    const attempt = { check, addressesOf, signal: probeOver.signal, keepOpenFor };
     return withTitle(await run(attempt, target, serviceAddress.isPublished === true));
   } catch (thrown) {
     const output = probeOver.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
     return withTitle({ status: "critical", output });
   } finally {
-    timer.cancel();
-    stop.removeEventListener("abort", closeConnections);
-    closeConnections();
+    void Promise.allSettled(remainingWork).then(() => {
+      timer.cancel();
+      stop.removeEventListener("abort", closeConnections);
+      return closeConnections();
+    });
   }
 }
 

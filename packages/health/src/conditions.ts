@@ -31,6 +31,7 @@ export function findingsOfCluster(facts: ClusterFacts): Finding[] {
     ...membershipFindings(facts),
     ...backupFindings(facts),
     ...observerFindings(facts),
+    ...unreachedFindings(facts),
     ...agents.flatMap((agent) => selfReportedFindings(cluster, agent)),
   ];
   return facts.isSwitching === true ? explainedByTurns(cluster, findings) : findings;
@@ -94,7 +95,7 @@ function restoreText(cluster: string, { generation, by, reason, at }: Restore): 
 
 /** Findings about the observer itself, such as agents or a store that it cannot reach. */
 function observerFindings(facts: ClusterFacts): Finding[] {
-  const { cluster, storeFailure, refusal, ownEnding: certificateWarning, unreached, partialView } = facts;
+  const { cluster, storeFailure, refusal, ownEnding: certificateWarning, partialView } = facts;
   const unread = `the store of ${cluster} cannot be read from here, so it is unknown whether its agents are waiting for a checkpoint`;
   const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked`;
   return findingsFromTexts(cluster, {
@@ -102,14 +103,18 @@ function observerFindings(facts: ClusterFacts): Finding[] {
     "unread-store": storeFailure && `${unread}: ${storeFailure}`,
     "unchecked-cluster": refusal && `${unchecked}: ${refusal}`,
     "expiring-clients": certificateWarning && `${cluster}: ${certificateWarning}`,
-    "unreached-agents": unreached && unreachedText(cluster, unreached),
   });
 }
 
-function unreachedText(cluster: string, { agents, seenBy, isUnasked }: NonNullable<ClusterFacts["unreached"]>): string {
+function unreachedFindings({ cluster, unreached }: ClusterFacts): Finding[] {
+  if (unreached === undefined) return [];
+  const { agents, seenBy, isUnasked, isReportMissing } = unreached;
   const why = isUnasked === true ? "cannot be asked through a local socket" : "this host cannot reach";
   const source = seenBy === undefined ? "unknown" : `as ${seenBy} sees it`;
-  return `${cluster} has ${count(agents, "agent")} that ${why}, so their state is ${source}`;
+  const text = `${cluster} has ${count(agents, "agent")} that ${why}, so their state is ${source}`;
+  // No request to an unasked agent has failed. If one is down, the local agent's report gives that its own finding.
+  const isExpected = isUnasked === true && isReportMissing !== true;
+  return [findingOf("unreached-agents", cluster, { text, detail: text, ...(isExpected && { severity: "note" }) })];
 }
 
 function findingsFromTexts(cluster: string, texts: TextsByFinding): Finding[] {

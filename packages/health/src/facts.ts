@@ -170,9 +170,15 @@ export interface ClusterFacts {
   /**
    * The number of agents that the observer has no direct response from. They are unreachable, or, with `isUnasked`, the
    * observer uses a local socket and has not tried. `seenBy` is the agent whose view of them is used instead.
+   * `isReportMissing` means that an agent within reach should have such a view, but has not supplied it.
    */
   readonly unreached?:
-    | { readonly agents: number; readonly seenBy: string | undefined; readonly isUnasked?: boolean }
+    | {
+        readonly agents: number;
+        readonly seenBy: string | undefined;
+        readonly isUnasked?: boolean;
+        readonly isReportMissing?: boolean;
+      }
     | undefined;
   /** The hosts of this cluster on which a router runs. Undefined if the observer cannot tell. */
   readonly routerHosts?: readonly string[] | undefined;

@@ -1,5 +1,4 @@
 /** The operator's commands and the web page in a secured fleet without routers, and through a host's sockets, while the fleet grows. */
-import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
@@ -18,12 +17,12 @@ import {
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Documented } from "../testing/documented.js";
 import { listedPatina, startQuietFleet } from "../testing/fleets.js";
+import { rootOnHost } from "../testing/host-root.js";
 
 const SOON = { timeout: 60_000, interval: 300 };
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
 
 let fleet: Fleet;
-let hostsMade = 0;
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 3 }, {}, { initFlags: ["--standalone"] });
@@ -40,16 +39,16 @@ async function jsonOf(running: Promise<CommandResult>): Promise<unknown> {
   return stdout === "" ? stderr : JSON.parse(stdout);
 }
 
-/** The environment of root on a host that has the sockets of these agents, and no credential. */
-function rootWith(...agents: readonly string[]): Environment {
-  const data = join(fleet.dir, `host-${++hostsMade}`);
-  for (const { cluster, socket } of agents.map((name) => fleet.host(name))) {
-    mkdirSync(join(data, cluster), { recursive: true });
-    symlinkSync(socket, join(data, cluster, "api.sock"));
-  }
-  const unnamed = { PATINA_ADDR: undefined, PATINA_IDENTITY: undefined, PATINA_FLEET_DIR: undefined };
-  return { ...fleet.env, ...unnamed, PATINA_DATA_DIR: data };
-}
+const rootWith = (...agents: readonly string[]): Environment => rootOnHost(fleet, ...agents);
+
+test("root's monitoring job finds no warning while the fleet is healthy", async () => {
+  await expect
+    .poll(async () => runPatina(["status", "--fail-on", "warning"], rootWith("iad-2")), SOON)
+    .toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(/^note +iad has 2 agents .* as iad-2 sees it/m) as string,
+    });
+});
 
 test("the apps commands, the timeline and verify work through the workers", async () => {
   const regions = [{ region: "iad", class: "serving" }];
@@ -116,6 +115,7 @@ test("root sees the findings of other hosts through the socket, and cannot chang
   await expect
     .poll(async () => (await runPatina(["status"], root)).stdout, SOON)
     .toMatch(/1 app is down[^]*iad +3 of 3 +2 [^]*as iad-1 sees it[^]*iad iad-3: /);
+  expect(await runPatina(["status", "--fail-on", "warning"], root)).toMatchObject({ status: 7 });
   const refused = await runPatina(["exec", "--region", "iad", "DELETE FROM machines"], root);
   expect([refused.status, refused.stderr]).toEqual([5, expect.stringContaining("only for commands that read")]);
   expect(await runPatina(["status"], { ...root, PATINA_CONTEXT: "misspelt" })).toMatchObject({ status: 5 });

@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import { type AgentFacts, type ClusterFacts, factsOfRegion, factsOfReport } from "@patina/health";
-import { entryAgentOf, type Fleet, GLOBAL_CLUSTER, isLocalSocket } from "@patina/operator";
+import { entryAgentOf, entryAgentsOf, type Fleet, GLOBAL_CLUSTER, isLocalSocket } from "@patina/operator";
 import type { AgentState } from "./agents.js";
 import { type ClusterFigures, type ClusterStatus, gatherClusterStatus } from "./cluster.js";
 
@@ -25,7 +25,14 @@ export async function gatherStatusIndirectly(
   const report = (await reportsByCluster).get(cluster);
   const direct = await gatherClusterStatus(fleet, cluster, reachable, agentsReportedDown(report));
   const tunnelOrSocket = entryAgentOf(fleet)?.through;
-  const unreached = { agents: unreachedCount, seenBy: report?.by, isUnasked: isLocalSocket(tunnelOrSocket) };
+  // A worker knows only its own region, whereas a router reports on every cluster.
+  const isReportDue = entryAgentsOf(fleet).some((it) => it.cluster === cluster || it.cluster === GLOBAL_CLUSTER);
+  const unreached = {
+    agents: unreachedCount,
+    seenBy: report?.ready === undefined ? undefined : report.by,
+    isUnasked: isLocalSocket(tunnelOrSocket),
+    isReportMissing: isReportDue && report?.ready === undefined,
+  };
   return {
     figures: mergeFigures(direct, report, { reached: reachable.length, unreached: unreachedCount }),
     facts: { ...mergeFacts(direct.facts, report?.facts), unreached },

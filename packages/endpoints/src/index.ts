@@ -111,6 +111,7 @@ export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-lea
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./router-rolls.js";
 export { assessRow, explainIfUnhealthy, healthOfRow, rowOutOfServiceReason, WORKER_COLUMN } from "./row-health.js";
 export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.js";
+export { isLastingFailure, type SourceRead, SourceReads } from "./source-reads.js";
 export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";
 export { truncateMachines } from "./truncate.js";
 export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";

@@ -9,7 +9,7 @@ export { REGION_WIDE } from "./agent-findings.js";
 export { causeText } from "./app-findings.js";
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
 export { isOfBackup } from "./causes.js";
-export { pendingText } from "./conditions.js";
+export { findingsOfCluster, pendingText } from "./conditions.js";
 export {
   byUrgency,
   changedText,

@@ -2,13 +2,14 @@
  * Renews the registrar's lease for one source of services, such as Docker. The lease tells the agent that the source's
  * rows are being kept up to date. Ten seconds after the last renewal, the agent treats those machines as unhealthy, so
  * a dead registrar cannot leave stale rows in traffic. Each renewal also carries a report of failing checks and other
- * problems.
+ * problems. While the source cannot be read, the error is sent in place of each renewal.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
+import { monotonicMs } from "@patina/system";
 import { isRefusal } from "./refusal.js";
 
 const RENEW_EVERY_MS = 2000;
@@ -20,6 +21,8 @@ const ANSWER_WITHIN_MS = 4000;
 const FAILING_MAX = 100;
 const PROBLEMS_MAX = 20;
 const TEXT_CHARS_MAX = 300;
+/** The limit for the error of an unreadable source, which has to leave room for its remedy. */
+const ERROR_CHARS_MAX = 1000;
 
 export interface LeaseReport {
   /** The reason why each failing row is stopped, by row id. */
@@ -30,7 +33,7 @@ export interface LeaseReport {
 /** Builds a report within the limits. It is sorted, so the same facts always give the same report. */
 export function leaseReportOf(failing: ReadonlyMap<string, string>, problems: Iterable<string>): LeaseReport {
   const ids = [...failing.keys()].sort().slice(0, FAILING_MAX);
-  const lines = [...new Set([...problems].map(shortLine))].sort();
+  const lines = [...new Set([...problems].map((problem) => shortLine(problem)))].sort();
   const overflowLine = `${lines.length - PROBLEMS_MAX + 1} more problems are in the log of patina register`;
   return {
     failing: Object.fromEntries(ids.map((id) => [id, shortLine(failing.get(id) ?? "")])),
@@ -39,9 +42,9 @@ export function leaseReportOf(failing: ReadonlyMap<string, string>, problems: It
 }
 
 /** Turns a text into one printable line within the limit, without cutting a surrogate pair in half. */
-export function shortLine(text: string): string {
+export function shortLine(text: string, charsMax = TEXT_CHARS_MAX): string {
   const line = printable(text.replaceAll(/\s+/g, " ").trim());
-  return line.length <= TEXT_CHARS_MAX ? line : `${line.slice(0, TEXT_CHARS_MAX - 1).replace(/[\uD800-\uDBFF]$/, "")}…`;
+  return line.length <= charsMax ? line : `${line.slice(0, charsMax - 1).replace(/[\uD800-\uDBFF]$/, "")}…`;
 }
 
 export class Lease {
@@ -49,6 +52,8 @@ export class Lease {
   readonly #path: { readonly source: string };
   /** The report that each renewal sends. While it is undefined, the lease is not renewed. */
   #report: LeaseReport | undefined;
+  /** Set while the source cannot be read. */
+  #unreadable: { readonly error: string; readonly sinceMs: number } | undefined;
   #hasRequestedLease = false;
   /** The generation that the agent served at the last renewal. */
   #generation: number | undefined;
@@ -80,11 +85,20 @@ export class Lease {
     this.#onRestore = listener;
   }
 
-  /** Sets the report for the following renewals. Pass undefined to suspend them while the rows may be out of date. */
-  renewWith(report: LeaseReport | undefined): void {
+  /** Sets the report for the following renewals. */
+  renewWith(report: LeaseReport): void {
+    this.#unreadable = undefined;
     if (isDeepStrictEqual(report, this.#report)) return;
     this.#report = report;
     this.#woken.abort();
+  }
+
+  /** Suspends the renewals while the rows may be out of date. `sourceError` is set if the source is at fault. */
+  suspend(sourceError: string | undefined): void {
+    this.#report = undefined;
+    const sinceMs = this.#unreadable?.sinceMs ?? monotonicMs();
+    if (this.#unreadable === undefined && sourceError !== undefined) this.#woken.abort();
+    this.#unreadable = sourceError === undefined ? undefined : { error: sourceError, sinceMs };
   }
 
   /**
@@ -98,8 +112,18 @@ export class Lease {
       const { signal } = this.#woken;
       const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // A new report ends the pause.
       if (this.#report !== undefined) onRenewal(await this.#send(this.#report).then(() => undefined, messageOf));
+      else await this.#reportUnreadableSource();
       await pause;
     }
+  }
+
+  async #reportUnreadableSource(): Promise<void> {
+    if (this.#unreadable === undefined) return;
+    const { error, sinceMs } = this.#unreadable;
+    const body = { error: shortLine(error, ERROR_CHARS_MAX), seconds: Math.floor((monotonicMs() - sinceMs) / 1000) };
+    const request = { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS };
+    // Agents up to 0.6.0 lack the route, and the log has the error anyway.
+    await this.#client.call(API.reportUnreadableSource, request).catch(() => undefined);
   }
 
   async #send(body: LeaseReport): Promise<void> {

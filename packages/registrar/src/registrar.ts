@@ -4,12 +4,14 @@
  * change, and at least every 30 seconds.
  *
  * While passes succeed, the registrar renews a lease that tells the agent that the rows are current. If the source or
- * the agent is down, the rows stay as they are, but the lease is no longer renewed.
+ * the agent is down, the rows stay as they are, but the lease is no longer renewed. The agent is told why the source
+ * cannot be read.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { PassWaiters } from "./pass-waiters.js";
 import { RowSync, type RowSyncOptions } from "./row-sync.js";
+import { UnreadableSource } from "./unreadable-source.js";
 
 export interface RegistrarOptions extends RowSyncOptions {
   /** Whether an error should make the registrar exit. All other errors are retried. */
@@ -61,7 +63,7 @@ export class Registrar {
         this.#waiters.passSucceeded();
       } catch (thrown) {
         // Suspend the renewals, because the rows may now be out of date.
-        lease.renewWith(undefined);
+        lease.suspend(thrown instanceof UnreadableSource ? thrown.message : undefined);
         if (isFatal?.(thrown) === true) throw thrown;
         problems = [`the rows stay as they are, and their lease is not being renewed: ${messageOf(thrown)}`];
         pauseMs = RETRY_AFTER_MS;

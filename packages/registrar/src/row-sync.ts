@@ -14,6 +14,7 @@ import type { OwnRows } from "./own-rows.js";
 import type { Row, StoredRows } from "./row-changes.js";
 import type { Say } from "./say.js";
 import { UnlistedRows } from "./unlisted-row.js";
+import { readSource } from "./unreadable-source.js";
 import { countsAsFailing, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.js";
 import type { WorkerLocation } from "./worker-address.js";
 
@@ -57,7 +58,7 @@ export class RowSync {
     const { name, source, rows, health, lease, say } = this.#options;
     // 1. List the services, and start or stop health checks to match. The source omits the services of a file or
     // container that it cannot read. `addTo` adds those services back, so that their rows are not deleted.
-    const listing = this.#unlistedRows.addTo(await source.list());
+    const listing = this.#unlistedRows.addTo(await readSource(name, source));
     health.syncWithListing(name, listing);
     if (!this.#hasAwaitedFirstResults) await health.untilFirstResults(name, stop);
     this.#hasAwaitedFirstResults = true;

@@ -6,7 +6,6 @@ import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { WorkerLiveness } from "../machines/worker-liveness.js";
 import { joinNames, NAMED_MAX } from "./finding-names.js";
-import { watchLeaseFindings } from "./lease-findings.js";
 import type { LifeCycle } from "./life-cycle.js";
 import { type OwnName, RENAME, REPLACED } from "./own-name.js";
 import type { OwnRemovalHandler } from "./own-removal.js";
@@ -42,7 +41,6 @@ export function watchWorkerFindings(
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
 ): void {
-  watchLeaseFindings(daemon, workers, availability, lifeCycle);
   watchRemoved(daemon, workers, availability);
   watchRenamed(daemon, workers, availability);
   watchAbandonedRows(daemon, workers, availability, lifeCycle);

@@ -1,8 +1,10 @@
 /**
  * Defines the findings about the leases of hosts' registrars, of Kubernetes registrars, and of users' schedulers. Each
- * `describe…` function returns a finding's text, or undefined if all is well.
+ * `describe…` function returns undefined if all is well.
  */
 import {
+  clusterOfSource,
+  isLastingFailure,
   isSchedulerLease,
   isLeaseOverdue,
   NO_WORKER,
@@ -10,6 +12,9 @@ import {
   type RegistrarState,
   parseRegistrarReport,
   rowPrefix,
+  type SourceRead,
+  type SourceReads,
+  WORKER_SOURCES,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -27,23 +32,57 @@ export function watchLeaseFindings(
   workers: WorkerLiveness,
   availability: MachineAvailability,
   lifeCycle: LifeCycle,
+  sourceReads: SourceReads,
 ): void {
-  daemon.watchFinding(
-    "silent-registrar",
-    () => describeHostLeases(daemon, availability) ?? describeKubernetesLeases(daemon, workers, lifeCycle),
-  );
+  const silence = (): Silence | undefined =>
+    describeHostLeases(daemon, availability, sourceReads) ??
+    describeKubernetesLeases(daemon, workers, lifeCycle, sourceReads);
+  daemon.watchFinding("silent-registrar", () => silence()?.text);
   daemon.watchFinding("expired-lease", () => describeSchedulerLeases(daemon, availability));
-  daemon.watchFinding("registrar-problems", () => describeRegistrarProblems(daemon));
+  daemon.watchFinding("registrar-problems", () => {
+    const lasting = sourceReads.list().filter(({ failure }) => failure !== undefined && isLastingFailure(failure));
+    // One fault gives one finding, and the expiry of a lease is the more severe.
+    const explained = lasting.length === 0 ? [] : (silence()?.sources ?? []);
+    const unexplained = lasting.filter(({ source }) => !explained.includes(source));
+    return describeRegistrarProblems(daemon, unexplained);
+  });
 }
 
-function describeHostLeases({ database }: HostAgent, availability: MachineAvailability): string | undefined {
-  const expired = expiredLeasesWithRows(database, availability, (source) => !isSchedulerLease(source));
-  if (expired.length === 0) return undefined;
-  const sources = expired.join(" and ");
+/** The text of the finding `silent-registrar`, and the leases that it is about. */
+interface Silence {
+  readonly text: string;
+  readonly sources: readonly string[];
+}
+
+function describeHostLeases(
+  { database }: HostAgent,
+  availability: MachineAvailability,
+  sourceReads: SourceReads,
+): Silence | undefined {
+  const sources = expiredLeasesWithRows(database, availability, (source) => !isSchedulerLease(source));
+  if (sources.length === 0) return undefined;
   const remedy = database.refusesWrites
     ? "A registrar cannot write its changes until the disk is writable"
     : "Start the registrar on that host, or delete its rows by running `patina register --leave` there";
-  return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
+  const advice = adviceOnSilence(sources, sourceReads, remedy);
+  const text = `no registrar is sending heartbeats for this worker's ${sources.join(" and ")} machines, so they count as unhealthy. ${advice}`;
+  return { text, sources };
+}
+
+/** Gives the errors of the registrars that are running but cannot read their source, and `remedy` for the others. */
+function adviceOnSilence(sources: readonly string[], sourceReads: SourceReads, remedy: string): string {
+  const failed = sourceReads.list().filter(({ source, failure }) => failure !== undefined && sources.includes(source));
+  const sentences = failed.length === 0 ? [] : [`The ${sourceErrorsText(failed)}`];
+  return [...sentences, ...(failed.length < sources.length ? [remedy] : [])].join(". ");
+}
+
+/** Continues a sentence that begins with "The" or "its". */
+function sourceErrorsText(failed: readonly SourceRead[]): string {
+  const errors = failed.map(({ source, failure }) => {
+    const owner = clusterOfSource(source) === undefined ? "" : ` for the Kubernetes cluster ${clusterLabel(source)}`;
+    return `registrar${owner} ${failure?.error}`;
+  });
+  return joinNames(errors, ". The ", WORKER_SOURCES.length);
 }
 
 /** Returns the names of this worker's leases of one kind that have expired, and still cover rows. */
@@ -64,7 +103,8 @@ function describeKubernetesLeases(
   { database }: HostAgent,
   workers: WorkerLiveness,
   lifeCycle: LifeCycle,
-): string | undefined {
+  sourceReads: SourceReads,
+): Silence | undefined {
   // Kubernetes leases are stored under `NO_WORKER`, and their `boot` field names the worker whose agent holds them.
   const leases = database.registrars.of(NO_WORKER);
   // Exactly one agent reports each lease. That is normally the holder, but the region's coordinator takes over if the
@@ -92,12 +132,19 @@ function describeKubernetesLeases(
   const [, cluster = "", namespace] = first.source.split(":");
   const namespaceFlag = namespace === undefined ? "" : ` --namespace ${namespace}`;
   const leave = `patina register --kubernetes ${cluster}${namespaceFlag} --leave`;
-  return `no registrar is sending heartbeats for the pods of ${phrases.join(", or of ")}. Check that the registrar is running and can reach Kubernetes, or delete its rows with \`${leave}\``;
+  const remedy = `Check that the registrar is running and can reach Kubernetes, or delete its rows with \`${leave}\``;
+  const sources = overdue.map(({ source }) => source);
+  const advice = adviceOnSilence(sources, sourceReads, remedy);
+  return { text: `no registrar is sending heartbeats for the pods of ${phrases.join(", or of ")}. ${advice}`, sources };
 }
 
-/** Names the leases' clusters. The source `k8s:prod:web` becomes "the Kubernetes cluster prod in the namespace web". */
+/** The source `k8s:prod:web` becomes "prod in the namespace web". */
+function clusterLabel(source: string): string {
+  return source.split(":").slice(1).join(" in the namespace ");
+}
+
 function clustersPhrase(leases: readonly RegistrarState[], consequence: string): string {
-  const clusters = leases.map(({ source }) => source.split(":").slice(1).join(" in the namespace "));
+  const clusters = leases.map(({ source }) => clusterLabel(source));
   return `the Kubernetes cluster ${joinNames(clusters, ", ")}, so they ${consequence}`;
 }
 
@@ -120,13 +167,14 @@ function describeSchedulerLeases({ database }: HostAgent, availability: MachineA
 }
 
 /** Describes the problems that running registrars have reported to this agent. */
-function describeRegistrarProblems({ database }: HostAgent): string | undefined {
+function describeRegistrarProblems({ database }: HostAgent, unreadable: readonly SourceRead[]): string | undefined {
   const { worker } = database.owners.self;
   const leasesHeldHere = [
     ...database.registrars.of(worker),
     ...database.registrars.of(NO_WORKER).filter(({ boot: holder }) => holder === worker),
   ];
   const problems = leasesHeldHere.flatMap((it) => (isLeaseOverdue(it) ? [] : parseRegistrarReport(it.report).problems));
-  if (problems.length === 0) return undefined;
-  return `its registrar reports: ${joinNames([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
+  const reported = joinNames([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX);
+  if (unreadable.length === 0) return problems.length === 0 ? undefined : `its registrar reports: ${reported}`;
+  return `its ${sourceErrorsText(unreadable)}${problems.length === 0 ? "" : `. It also reports: ${reported}`}`;
 }

@@ -39,6 +39,21 @@ export function addLeaseRoutes(
     if (wasExpired) await events.recordDone(admittedRequestOf(c), { action: "release", subject: `lease ${source}` });
     return { worker: self };
   });
+  serve(app, API.reportUnreadableSource, async (c) => {
+    const source = sourceOf(c, self);
+    if (isSchedulerLease(source)) {
+      throw new AppError("bad-request", `${source} is not a source of \`patina register\``, {
+        hint: "A scheduler that has lost track of its machines should stop renewing its lease.",
+      });
+    }
+    registrars.sourceReads.note(source, await bodyOf(c, API.reportUnreadableSource));
+    return { worker: self };
+  });
+  serve(app, API.listRegistrarSources, () => ({
+    sources: registrars.sourceReads
+      .list()
+      .map(({ source, failure, ageTicks }) => ({ source, error: failure?.error, age_seconds: ageTicks })),
+  }));
 }
 
 /**

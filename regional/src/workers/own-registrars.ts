@@ -15,6 +15,7 @@ import {
   type RegistrarState,
   rowPrefix,
   SCHEDULER_LEASES_MAX,
+  SourceReads,
   UnwrittenLapses,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
@@ -27,6 +28,7 @@ import { writeRows } from "./write-rows.js";
 const CLUSTERS_MAX = 256;
 
 export class OwnRegistrars {
+  readonly sourceReads = new SourceReads();
   readonly #daemon: HostAgent;
   /** The leases for machines on this worker, held by `patina register` or by a user's scheduler. */
   readonly #workerLeases: RegistrarLeases;
@@ -46,6 +48,7 @@ export class OwnRegistrars {
 
   /** The promise resolves once any resulting change has been written. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
+    if (!isSchedulerLease(source)) this.sourceReads.note(source);
     if (!isKubernetesLease(source)) return this.#renewWorkerLease(source, report);
     return this.#enqueueWrite(() => this.#renewKubernetesLease(source, report));
   }
@@ -118,6 +121,7 @@ export class OwnRegistrars {
     if (isSchedulerLease(source)) return this.#enqueue(async () => this.#releaseSchedulerLease(source, { isForced }));
     // Stop a worker lease's timer. The call does nothing for a Kubernetes lease, whose timer ends once its row is gone.
     this.#workerLeases.forget(source);
+    this.sourceReads.forget(source);
     return this.#enqueueWrite(() => this.#rowDeletions(source));
   }
 
@@ -158,6 +162,7 @@ export class OwnRegistrars {
    */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { database, nodeId } = this.#daemon;
+    this.sourceReads.tick();
     if (this.#daemon.replica.may("expire-leases")) {
       this.#workerLeases.tick(database.refusesWrites);
       this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);

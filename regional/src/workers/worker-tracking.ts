@@ -6,6 +6,7 @@
 import type { HostAgent, RouterReports } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
 import { watchOwnHostFindings, watchWorkerFindings } from "./findings.js";
+import { watchLeaseFindings } from "./lease-findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnName } from "./own-name.js";
 import { OwnRemovalHandler } from "./own-removal.js";
@@ -58,6 +59,7 @@ export class WorkerTracking {
     daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
     watchOwnHostFindings(daemon, this.availability, this.ownName, this.#ownRemoval);
+    watchLeaseFindings(daemon, this.workers, this.availability, this.lifeCycle, this.registrars.sourceReads);
     watchWorkerFindings(daemon, this.workers, this.availability, this.lifeCycle);
   }
 

@@ -12,7 +12,7 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { PatinaClient } from "@patina/api/client";
-import { AppError } from "@patina/base";
+import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { localConfigOf } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
@@ -45,6 +45,7 @@ import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
 import { parseDurationOption } from "../options/options.js";
 import { note } from "../output.js";
+import { registrarTroubles } from "../steps/registrar-start.js";
 import { keepAgentRunning } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./config.js";
 import { checkRegisterFlags } from "./register.js";
@@ -140,8 +141,23 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   note("Starting the agent. It may wait for the cluster's data, or for a former host to give up its name.");
   const changes = { isNew: needsRestart, registrar };
   const service = await startService(cluster, { etc, data }, changes, process.env, { waitMs: flags.wait, tell: note });
-  note(`${service} ${await readinessText(resolve(data, cluster, "api.sock"))}`);
-  if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
+  const agent = new PatinaClient(`unix:${resolve(data, cluster, "api.sock")}`, { timeoutMs: READINESS_WITHIN_MS });
+  note(`${service} ${await readinessText(agent)}`);
+  if (registrar !== "none") await reportOnRegistrar(agent, cluster, etc);
+}
+
+/** The agent has joined even if its registrar cannot work, so this leaves the exit status alone. */
+async function reportOnRegistrar(agent: PatinaClient, cluster: string, etc: string): Promise<void> {
+  const file = resolve(etc, `${cluster}.register.env`);
+  try {
+    // The host may have kept flags of its own, which only this file has.
+    const flags = readEnvironmentFile(bytesOf(file), file).variables["REGISTER_FLAGS"] ?? "";
+    const sources = checkRegisterFlags(flags.split(/\s+/).filter((word) => word !== ""));
+    for (const trouble of await registrarTroubles(agent, sources)) note(trouble, "warning");
+  } catch (thrown) {
+    note(`Check REGISTER_FLAGS in ${file}: ${messageOf(thrown).replace("--register: ", "")}`, "warning");
+  }
+  note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
 }
 
 /** Returns whether the files have changed in a way for which a running agent needs a restart. */
@@ -174,8 +190,7 @@ async function startWithoutSystemd(
  * Describes whether the started agent is ready. It may not be: systemd considers it started after half a minute, but
  * the agent may wait a full minute for a former host with the same name to give that name up.
  */
-async function readinessText(socket: string): Promise<string> {
-  const client = new PatinaClient(`unix:${socket}`, { timeoutMs: READINESS_WITHIN_MS });
+async function readinessText(client: PatinaClient): Promise<string> {
   // The agent may be configured with another socket.
   const readiness = await client.call(API.getReadiness).catch(() => undefined);
   if (readiness?.ready === true) return "runs, and is ready.";

@@ -111,19 +111,21 @@ async function register(flags: RegisterFlags): Promise<void> {
     throw new AppError("bad-request", "--kubernetes-api and --namespace need a cluster", {
       hint: "Add --kubernetes NAME.",
     });
-  if (!hasSource(flags) && flags.leave !== true)
+  if (sourceNames(flags).length === 0 && flags.leave !== true)
     throw new AppError("bad-request", "there is nothing to register", { hint: NAME_A_SOURCE });
   return registerWorker(flags);
 }
 
-function hasSource({ docker, services, consul, fromConsul }: WorkerFlags): boolean {
-  return [docker, services, consul, fromConsul].some((flag) => flag !== undefined);
+function sourceNames({ docker, services, consul, fromConsul }: WorkerFlags): string[] {
+  const flagsBySource = { docker, file: services, consul: consul ?? fromConsul };
+  return Object.entries(flagsBySource).flatMap(([source, flag]) => (flag === undefined ? [] : source));
 }
 
 /**
- * Validates flags that a systemd unit will later pass to `patina register`. Throws `bad-request` if they are invalid.
+ * Validates flags that a systemd unit will later pass to `patina register`, and returns the names of the sources that
+ * they choose. Throws `bad-request` if they are invalid.
  */
-export function checkRegisterFlags(words: readonly string[]): void {
+export function checkRegisterFlags(words: readonly string[]): string[] {
   const command = withFlags(
     new Command()
       .helpOption(false)
@@ -136,8 +138,10 @@ export function checkRegisterFlags(words: readonly string[]): void {
     const hint = "`patina register --help` lists its flags.";
     throw new AppError("bad-request", `--register: ${messageOf(cause).replace(/^error: /, "")}`, { cause, hint });
   }
-  if (!hasSource(command.opts<RegisterFlags>()))
+  const sources = sourceNames(command.opts<RegisterFlags>());
+  if (sources.length === 0)
     throw new AppError("bad-request", "--register: there is nothing to register", { hint: NAME_A_SOURCE });
+  return sources;
 }
 
 interface WorkerFlags extends RegistrarFlags {

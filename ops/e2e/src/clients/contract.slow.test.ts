@@ -195,6 +195,10 @@ test("workers", async () => {
   const second = { path: { name: "iad-2" } };
   await worker.call(API.renewRegistrar, { path: { source: "file" }, body: {} });
   await worker.call(API.listWorkers, { query: { details: true } });
+  const failure = { error: "cannot read its service files", seconds: 0 };
+  await worker.call(API.reportUnreadableSource, { path: { source: "file" }, body: failure });
+  await worker.call(API.reportUnreadableSource, { path: { source: "jobs" }, body: failure, status: 400 });
+  await worker.call(API.listRegistrarSources);
   await worker.call(API.forgetRegistrar, { path: { source: "file" } });
   await worker.call(API.getWorker, { ...second, query: { apps: true } });
   for (const route of [API.awaitTransfer, API.resumeWorker, API.adoptMachines, API.removeFormerHosts])

@@ -38,6 +38,15 @@ describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () =>
     await expect.poll(async () => host.run(`${ASK}/v1/workers/iad-1`), SOON).toContain('"out":null');
   });
 
+  test("joining prints why the registrar cannot read a source, and succeeds all the same", async () => {
+    const join = async (flags: string): Promise<string> =>
+      host.run(`patina fleet renew >/dev/null && patina join iad-1.machine ${flags} 2>&1`);
+    const remedy = /The registrar cannot read its containers: .*systemctl enable --now podman.socket/;
+    expect(await join("--register '--services /srv/services --docker /run/podman/podman.sock'")).toMatch(remedy);
+    expect(await join("")).toMatch(remedy);
+    expect(await join("--register '--services /srv/services'")).not.toContain("The registrar ");
+  });
+
   test("outside the unit, the check says what port 53 needs", async () => {
     const env = { PATINA__DNS__ADDRESS: "127.0.0.2:53", PATINA__DNS__DOMAIN: "patina.internal" };
     const check = "setpriv --reuid patina --regid patina --init-groups patina config check /etc/patina/iad.toml";

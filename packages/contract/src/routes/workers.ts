@@ -279,6 +279,28 @@ export const workerRoutes = declare({
     isRepeatable: true,
     answer: leased,
   },
+  reportUnreadableSource: {
+    at: "PUT /v1/registrars/:source/failure",
+    summary:
+      "Reports that `patina register` cannot read a source, and for how long. The report lasts ten seconds or until the next renewal, and does not affect the lease.",
+    right: "write",
+    isRepeatable: true,
+    body: lazy(() => z.object({ error: z.string().min(1).max(TEXT_MAX), seconds: z.int().min(0) })),
+    answer: leased,
+  },
+  listRegistrarSources: {
+    at: "GET /v1/registrars",
+    summary: "Lists the sources on which registrars have reported to this agent in the last ten seconds.",
+    right: "read",
+    answer: named("RegistrarSources", () => {
+      const source = z.object({
+        source: z.string(),
+        error: z.string().optional().describe("Why the registrar cannot read the source."),
+        age_seconds: z.int().describe("The time since the registrar's last report."),
+      });
+      return z.object({ sources: z.array(source) });
+    }),
+  },
 
   // `patina move` moves a machine in steps. Each region records the progress in a note beside the machine's row.
   getMove: {

@@ -8,7 +8,6 @@
  * tells agents that the pods' rows are current.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { AppError } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
 import type { ApiServerOptions } from "./api-server.js";
@@ -66,7 +65,7 @@ export class Cluster implements Source {
     if (this.#hasListed) await this.#weightsLoaded;
     const { items, failure } = this.#slices;
     if (items !== undefined && !isLongOutage(failure)) return this.#listingOf(items);
-    throw new AppError("not-ready", `cannot read the EndpointSlices at ${this.#apiServer.url}: ${failure?.reason}`);
+    throw new Error(`cannot read the EndpointSlices at ${this.#apiServer.url}: ${failure?.reason}`);
   }
 
   async watch(onChanged: () => void, stop: AbortSignal): Promise<void> {

@@ -13,6 +13,7 @@ import { type CommonOptions, loadFleetForReading, withCommon } from "../../optio
 import { counted, print, renderTable } from "../../output.js";
 import { type Advice, adviseOn, isOnUnreachableWorker, isUnreachableRegion } from "./explain-advice.js";
 import { type ExplainFacts, type ExplainQuestion, gatherFacts, HISTORY_DAYS } from "./explain-facts.js";
+import { registrarSteps } from "./explain-registrars.js";
 import { beforeAndAfter } from "./history.js";
 
 export function addExplain(parent: Command, options?: CommandOptions): void {
@@ -32,14 +33,16 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
 }
 
 async function explain(app: string, options: CommonOptions & Layout): Promise<void> {
-  const facts = await gatherFacts(await loadFleetForReading(options), app, options);
+  const fleet = await loadFleetForReading(options);
+  const facts = await gatherFacts(fleet, app, options);
+  const ofRegistrars = facts.verdict.result === "absent" ? await registrarSteps(fleet) : [];
   const nowMs = systemNow().wallMs;
   const { next, ...conclusions } = adviseOn(facts, nowMs, options.tag);
   const advice = {
     ...conclusions,
     // Each next step has a command, and its text may quote more commands. Add the user's `--fleet` or `--addr` to all
     // of these commands, so that they reach the same fleet as this command did.
-    next: next.map(({ advice: text, command }) => ({
+    next: [...ofRegistrars, ...next].map(({ advice: text, command }) => ({
       advice: addFleetFlagInText(text, options),
       ...(command !== undefined && { command: addFleetFlag(command, options) }),
     })),

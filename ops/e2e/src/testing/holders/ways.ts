@@ -106,6 +106,7 @@ function bodiesAt(target: Target, region: string): Readonly<Record<string, unkno
     setAutoRemove: { after_seconds: null },
     changeLocalApps: { remove: ["none"] },
     renewRegistrar: {},
+    reportUnreadableSource: { error: "none", seconds: 0 },
     stepMove: { kind: "take", id: ROW_ID },
     stepStoreMove: { step: "check", store: "file:///none" },
     rewrite: rewriteOf(table, [row], true),

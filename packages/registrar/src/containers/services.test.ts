@@ -54,6 +54,13 @@ test("Compose projects that share a name in the region are reported until a sett
   expectFound([shop, blog], ["shop-db w:1", "blog-db w:2"], [], { composeNames: "project" });
 });
 
+test("a job without a published port is reported only if no other container serves its app", () => {
+  const [job, server] = [container(APP), container(APP, [":1:80"])];
+  expectFound([job, server], ["web -", "web w:1"]);
+  expectFound([job, { ...server, State: { Status: "exited" } }], ["web -", "web w:1"], ["has no address"]);
+  expectFound([container(APP, ["127.0.0.1:2:80"]), server], ["web -", "web w:1"], ["only on loopback"]);
+});
+
 test("a Compose service without an address is reported only if it has a label", () => {
   expectFound([container(DB), container(DB, ["127.0.0.1:1:5432"])], ["db -", "db -"]);
   expectFound(container({ ...DB, "patina.check": "tcp" }), ["db -"], ["has no address"]);

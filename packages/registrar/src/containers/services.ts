@@ -28,6 +28,10 @@ const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i
 export function servicesOf(containers: readonly JudgedContainer[], settings: ContainerSettings): Listing {
   const services: DiscoveredService[] = [];
   const problems: string[] = [];
+  const servers = containers.filter(
+    (it) => it.State.Status === "running" && (isDirect(it, settings) || publishedPorts(it).length > 0),
+  );
+  const servedApps = new Set(servers.flatMap((it) => appsWithPort(it, containers, settings)));
   for (const container of containers.map((it) => withSharedNetwork(it, containers))) {
     const say = (problem: string): void => {
       if (container.State.Status === "running") problems.push(`container ${shortId(container)} ${problem}`);
@@ -35,7 +39,10 @@ export function servicesOf(containers: readonly JudgedContainer[], settings: Con
     const context = { container, labels: labelsOf(container), settings, say };
     if (isIgnored(context)) continue;
     try {
-      services.push(...nameServices(context).map((named, at) => buildService(named, context, { isFirst: at === 0 })));
+      const built = nameServices(context).map((named, at) =>
+        buildService(named, context, { isFirst: at === 0, isAppServed: servedApps.has(named.name) }),
+      );
+      services.push(...built);
     } catch (thrown) {
       say(`is left out: ${messageOf(thrown)}`);
     }
@@ -77,7 +84,7 @@ function isIgnored({ labels, say }: ContainerContext): boolean {
 function buildService(
   { id, name, port, isMain }: NamedService,
   context: ContainerContext,
-  { isFirst }: { readonly isFirst: boolean },
+  { isFirst, isAppServed }: { readonly isFirst: boolean; readonly isAppServed: boolean },
 ): DiscoveredService {
   const { container, labels, settings } = context;
   const say = (problem: string): void => context.say(`of ${name} ${problem}`);
@@ -85,7 +92,9 @@ function buildService(
   const found = reachableAddressOf(container, port, settings);
   const isAddressLost = hasLostAddress(found, context);
   const place = isAddressLost ? undefined : found.place;
-  reportAddress(found, labels, say);
+  // A container that publishes nothing is a job, such as a migration, for as long as another one serves its app here.
+  const isJob = isAppServed && place === undefined && !settings.isInternal && publishedPorts(container).length === 0;
+  if (!isJob) reportAddress(found, labels, say);
 
   const tags = tagsFromLabels(labels, port);
   // Only a container's first service gets its labels for Traefik, which refuses a router that two services define.
@@ -141,6 +150,10 @@ function reportAddress({ place, problem }: AddressResult, labels: Labels, say: C
     say("was not started by Compose, but is named by its image's Compose labels: set patina.app or patina.ignore");
 }
 
+function publishedPorts({ NetworkSettings }: Container): { readonly HostPort: string }[] {
+  return Object.values(NetworkSettings?.Ports ?? {}).flatMap((it) => it ?? []);
+}
+
 function tagsFromLabels(labels: Labels, port: number | undefined): string[] {
   const tagList = labels[`SERVICE_${port}_TAGS`] ?? labels["patina.tags"] ?? labels["SERVICE_TAGS"] ?? "";
   // As in Registrator, `\,` is a comma inside a tag.
@@ -159,7 +172,7 @@ function metaFromLabels(labels: Labels): Record<string, string> {
  * combines it with the registered host.
  */
 function traefikTags({ container, labels, settings, say }: ContainerContext): string[] {
-  const published = Object.values(container.NetworkSettings?.Ports ?? {}).flatMap((it) => it ?? []);
+  const published = publishedPorts(container);
   return withPrefix(labels, "traefik.")
     .map(([label, value]) => {
       if (!TRAEFIK_PORT.test(label)) return `${label}=${value}`;

@@ -5,6 +5,7 @@
  */
 import { type EndpointRules, hasAddressValue } from "./endpoint-rules.js";
 import type { ListedMachine } from "./judge.js";
+import { containerOf, shortened, statusOf, writtenStatusOf } from "./machine-status.js";
 import { canFailOpen, type Cause, isFailing } from "./out.js";
 import type { RegionMachines } from "./region-machines.js";
 import { healthOfRow } from "./row-health.js";
@@ -30,6 +31,32 @@ export function countByHealth(machines: readonly ListedMachine[], before = NO_MA
 /** The worker of each machine that counts as failing. */
 export function failingWorkersOf(machines: readonly ListedMachine[]): string[] {
   return machines.filter((it) => categoryOf(it) === "failing").flatMap(({ worker }) => worker ?? []);
+}
+
+/** One of an app's machines that count as failing, which messages name in place of them all. */
+export interface ExampleMachine {
+  /** The name of its container, or else its id. */
+  readonly name: string;
+  readonly worker?: string;
+  /** `starting` only if all those machines are starting, and otherwise `failing`. */
+  readonly status: string;
+  readonly cause?: string;
+}
+
+/** `before` is the example among the machines of earlier pages. */
+export function exampleAmong(machines: readonly ListedMachine[], before?: ExampleMachine): ExampleMachine | undefined {
+  let example = before;
+  for (const machine of machines) {
+    if (example?.status === "failing") break;
+    if (categoryOf(machine) !== "failing") continue;
+    const { id, worker, row } = machine;
+    // A check's output is too long for a headline.
+    const { status, cause } = writtenStatusOf(row) ?? statusOf(machine);
+    if (status === "stopped" || status === example?.status) continue;
+    const name = containerOf(row)?.name ?? shortened(id);
+    example = { name, ...(worker && { worker }), status, ...(cause && { cause: shortened(cause) }) };
+  }
+  return example;
 }
 
 /** Returns undefined for a machine that is not counted. */
@@ -63,7 +90,7 @@ export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   "worker-down": "the worker is unreachable",
   "registrar-down": "the lease of a registrar or scheduler has expired",
   unconfirmed: "the worker is not responding, or its changes cannot be confirmed",
-  "failed-check": "health checks are failing",
+  "failed-check": "machines are failing",
   "invalid-address": "the address is invalid",
 };
 

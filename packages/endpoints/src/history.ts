@@ -2,7 +2,9 @@
  * Types and helper functions for the change history of an app's machines. Each region records its own history, and a
  * router merges those of several regions. Times are ISO 8601 in UTC, so they sort as text.
  */
-import { WEIGHTS } from "./labels.js";
+import { type MachineRow, WEIGHTS } from "./labels.js";
+import { type ContainerLabel, containerOf, statusOf, statusText } from "./machine-status.js";
+import { failedCheckOutput } from "./out.js";
 
 export interface MachineState {
   readonly state: string;
@@ -10,6 +12,23 @@ export interface MachineState {
   readonly address: string;
   /** Only changes have a weight. It is absent if it is 1, or if version 0.5.0 or earlier recorded the change. */
   readonly weight?: number | undefined;
+  /** `starting`, `failing` or `stopped`. It is absent if `state` says it all, or if 0.6.0 or earlier recorded it. */
+  readonly status?: string | undefined;
+  readonly cause?: string | undefined;
+  readonly container?: ContainerLabel | undefined;
+}
+
+/** What the history records about a row besides its state. Only the row is read, so all agents record the same. */
+export function describedStateOf(state: string, row: MachineRow): Pick<MachineState, "status" | "cause" | "container"> {
+  const isStarted = state === "started";
+  const described = statusOf({ row, isStarted, check: failedCheckOutput("", undefined, row) });
+  const container = containerOf(row);
+  return { ...(described.cause !== undefined && described), ...(container && { container }) };
+}
+
+/** A state that a user has invented, such as `suspended`, is shown as it is. */
+export function statusInHistory({ state, status }: MachineState): string {
+  return status ?? (state === "started" ? "healthy" : state);
 }
 
 export interface HistoryChange {
@@ -56,10 +75,20 @@ export interface PastMachines extends HistoryEnd {
 /** Returns the value of `HistoryChange.change`. */
 export function changeBetween(from: MachineState | null, to: MachineState | null): string {
   if (to === null) return "removed";
-  return from?.state === to.state ? "moved" : to.state || "added";
+  return from?.state === to.state && !isStatusChange({ from, to }) ? "moved" : to.state || "added";
 }
 
-/** Describes the change for people. It avoids the JSON's word `moved`, which could be confused with `patina move`. */
+/** Whether only the status or its cause has changed, as when a starting machine crashes. */
+export function isStatusChange({ from, to }: Pick<HistoryChange, "from" | "to">): boolean {
+  if (from === null || to === null || !hasNewStatus(from, to)) return false;
+  return (["state", "worker", "address", "weight"] as const).every((field) => from[field] === to[field]);
+}
+
+function hasNewStatus(from: MachineState | null, to: MachineState): boolean {
+  return from?.state !== to.state || from.status !== to.status || from.cause !== to.cause;
+}
+
+/** Names the kind of change. It avoids the JSON's word `moved`, which could be confused with `patina move`. */
 export function changeText({ from, to }: Pick<HistoryChange, "from" | "to">): string {
   if (to === null) return "deleted";
   if (from?.state !== to.state) return changeBetween(from, to);
@@ -67,13 +96,22 @@ export function changeText({ from, to }: Pick<HistoryChange, "from" | "to">): st
   return from.worker === to.worker ? "weight changed" : "worker changed";
 }
 
-/** Like `changeText`, but with the values of a changed weight, as in "started, weight 1 → 0.2". */
-export function changeTextWithWeights(change: Pick<HistoryChange, "from" | "to">): string {
+/** Describes a change for people, with the machine's new status if it has one, and the values of a changed weight. */
+export function describeChange(change: Pick<HistoryChange, "from" | "to">): {
+  status: string;
+  cause?: string | undefined;
+} {
   const { from, to } = change;
-  const text = changeText(change);
-  if (from === null || to === null || from.weight === to.weight) return text;
+  if (to === null) return { status: changeText(change) };
+  const [text, cause] = hasNewStatus(from, to) ? [statusInHistory(to) || "added", to.cause] : [changeText(change)];
+  if (from === null || from.weight === to.weight) return { status: text, cause };
   const weights = `weight ${from.weight ?? WEIGHTS.usual} → ${to.weight ?? WEIGHTS.usual}`;
-  return text === "weight changed" ? weights : `${text}, ${weights}`;
+  return { status: text === "weight changed" ? weights : `${text}, ${weights}`, cause };
+}
+
+/** For example, "healthy, weight 1 → 0.2" or "stopped: the container exited with status 0". */
+export function changeTextWithWeights(change: Pick<HistoryChange, "from" | "to">): string {
+  return statusText(describeChange(change));
 }
 
 /** Joins the histories of several regions, and keeps the newest `limit` changes. */

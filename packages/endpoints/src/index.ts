@@ -10,6 +10,8 @@ export {
   AppTrouble,
   CAUSE_TEXTS,
   countByHealth,
+  exampleAmong,
+  type ExampleMachine,
   failingWorkersOf,
   HEALTHS,
   isAllFailing,
@@ -28,18 +30,16 @@ export {
   NONE_CHANGED,
   startedStateOf,
 } from "./endpoint-changes.js";
-export {
-  defaultEndpointRules,
-  type EndpointRules,
-  firstUnmetColumn,
-  machineIdOf,
-  readColumn,
-} from "./endpoint-rules.js";
+export { defaultEndpointRules, type EndpointRules, machineIdOf, readColumn } from "./endpoint-rules.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
 export {
   changeBetween,
   changeText,
   changeTextWithWeights,
+  describeChange,
+  describedStateOf,
+  isStatusChange,
+  statusInHistory,
   type History,
   type HistoryChange,
   type HistoryCoverage,
@@ -84,6 +84,16 @@ export {
 export { CALLER_UNKNOWN, LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.js";
 export { locateMachines } from "./machine-locations.js";
 export {
+  type ContainerLabel,
+  containerOf,
+  describingMeta,
+  type MachineStatus,
+  type Status,
+  STATUSES,
+  statusText,
+  writtenStatusOf,
+} from "./machine-status.js";
+export {
   areAboutSameMachine,
   currentRegionOf,
   isUnfinishedArrival,
@@ -98,7 +108,6 @@ export {
   canFailOpen,
   type Cause,
   type Exclusion,
-  failedCheckOutput,
   isFailing,
   type OutOfService,
   REASON_TEXTS,
@@ -109,7 +118,14 @@ export { type Down, type Outage, type OutageObservation, OutageRateLimit, outage
 export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
 export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./router-rolls.js";
-export { assessRow, explainIfUnhealthy, healthOfRow, rowOutOfServiceReason, WORKER_COLUMN } from "./row-health.js";
+export {
+  assessRow,
+  explainIfUnhealthy,
+  healthOfRow,
+  rowOutOfServiceReason,
+  statusOfRow,
+  WORKER_COLUMN,
+} from "./row-health.js";
 export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.js";
 export { isLastingFailure, type SourceRead, SourceReads } from "./source-reads.js";
 export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";

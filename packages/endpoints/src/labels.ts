@@ -18,6 +18,10 @@ export const WEIGHTS = { usual: 1, min: 0.001, max: 65_535 } as const;
  */
 export const FAILING_TAG = "patina.failing";
 
+/** The key in `meta` under which a registrar says why a machine is not started, as in `failing: HEALTHCHECK fails`. */
+export const STATUS_KEY = "patina_status";
+export const STATUS_PATTERN = /^(starting|failing|stopped): (.+)$/s;
+
 /** Whether Patina uses the tag internally, and hides it from lists of tags. */
 export function isReservedTag(tag: string): boolean {
   return tag.startsWith(WEIGHT_TAG) || tag === FAILING_TAG;
@@ -71,8 +75,19 @@ function allTagsOf({ tags }: MachineRow): string[] {
     .filter((tag) => tag !== "");
 }
 
+/**
+ * The machine's metadata, without the status that a registrar has added. As a label in Prometheus, that status would
+ * start a new time series with every failure.
+ */
+export function metaOf(row: MachineRow): Record<string, string> {
+  const meta = wholeMetaOf(row);
+  if (!STATUS_PATTERN.test(meta[STATUS_KEY] ?? "")) return meta;
+  const { [STATUS_KEY]: _status, ...others } = meta;
+  return others;
+}
+
 /** Parses the `meta` column, which is a JSON object. Only scalar values are kept. */
-export function metaOf({ meta }: MachineRow): Record<string, string> {
+export function wholeMetaOf({ meta }: MachineRow): Record<string, string> {
   return scalarsOf(typeof meta === "string" ? (jsonIn(meta, "{") ?? {}) : {});
 }
 

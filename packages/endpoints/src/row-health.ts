@@ -15,6 +15,7 @@ import {
   readColumn,
 } from "./endpoint-rules.js";
 import type { MachineRow } from "./labels.js";
+import { type MachineStatus, statusOf } from "./machine-status.js";
 import {
   type Cause,
   failedCheckOutput,
@@ -65,6 +66,15 @@ export function rowOutOfServiceReason(
   rules = defaultEndpointRules,
 ): Reason | undefined {
   return assessRow(row, region.hosts, region.out, rules).reason;
+}
+
+export function statusOfRow(region: RegionMachines, row: MachineRow, rules: EndpointRules): MachineStatus {
+  const { id, reason } = assessRow(row, region.hosts, region.out, rules);
+  const unmetColumn = firstUnmetColumn(row, rules);
+  if (unmetColumn === undefined) return statusOf({ row, isStarted: true });
+  const { status, cause } = statusOf({ row, isStarted: false, reason, check: failedCheckOutput(id, region.out, row) });
+  const value = String(readColumn(row, unmetColumn));
+  return { status, cause: cause ?? (value === status ? undefined : `its ${unmetColumn} is ${value || "empty"}`) };
 }
 
 /**

@@ -6,7 +6,7 @@
  * serves. Without that summary, each region's own list of unhealthy apps is reported.
  * The summary and a region's list each arrive in a field named `hurt`.
  */
-import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
+import { type Cause, CAUSE_TEXTS, type ExampleMachine, statusText } from "@patina/endpoints";
 import { explainCommand } from "./emptied.js";
 import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
 import { conjugateForCount, APPS, type Finding, findingOf } from "./finding.js";
@@ -66,8 +66,7 @@ function groupFindings(name: FindingName, { cluster, apps, isComplete, predicate
   if (apps.count === 0) return [];
   const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
   const headline = `${count(apps.count, "app")} ${conjugateForCount(predicate, apps.count)}${where}`;
-  const causes = apps.causes.slice(0, CAUSES_NAMED_MAX).map(({ region, cause }) => `in ${region}, ${causeText(cause)}`);
-  const detail = `${abbreviatedList(apps.names, apps.count)} (${causes.join("; ")})`;
+  const detail = `${abbreviatedList(apps.names, apps.count)} (${causeTexts(apps).join("; ")})`;
   const finding = findingOf(name, cluster, {
     count: apps.count,
     apps: apps.names,
@@ -78,6 +77,26 @@ function groupFindings(name: FindingName, { cluster, apps, isComplete, predicate
   });
   const impact = specificImpact(name, apps, isComplete) ?? finding.impact;
   return [{ ...finding, subject: APPS, impact: impact + noFailoverSentence(apps.local) }];
+}
+
+/** Each cause gets one text first, so that the examples of one cause cannot crowd out another cause. */
+function causeTexts({ count: appCount, causes, examples = [] }: Apps): string[] {
+  const textsByCause = causes.map(({ region, cause }) => {
+    const own = cause === "failed-check" ? examples.filter((it) => it.region === region) : [];
+    const texts = own.map((it) => {
+      const needsApp = appCount > 1 && !it.name.includes(it.app);
+      return causeText(cause, needsApp ? { ...it, name: `${it.app}'s ${it.name}` } : it);
+    });
+    return (texts.length === 0 ? [causeText(cause)] : texts).map((text) => `in ${region}, ${text}`);
+  });
+  const firstTexts = textsByCause.flatMap((texts) => texts.slice(0, 1));
+  return [...firstTexts, ...textsByCause.flatMap((texts) => texts.slice(1))].slice(0, CAUSES_NAMED_MAX);
+}
+
+/** Whether a finding of `unhealthyAppFindings` already reports the region's apps whose machines are all failing. */
+export function reportsFailingApps({ clusters, hurt: fleetSummary }: FleetFacts, region: string): boolean {
+  const groups = fleetSummary ? [fleetSummary.down, fleetSummary.degraded] : clusters.flatMap(({ hurt }) => hurt ?? []);
+  return groups.some(({ causes }) => causes.some((it) => it.region === region && it.cause === "failed-check"));
 }
 
 function specificImpact(name: FindingName, apps: Apps, isComplete: boolean): string | undefined {
@@ -111,7 +130,15 @@ function impactOfDown({ causes }: Apps): string | undefined {
   return failsOpen.includes(true) ? undefined : "Traffic is affected: lookups return no healthy endpoints";
 }
 
-/** Describes a cause in words. An unknown cause, from a region of a later release, is shown as it is. */
-export function causeText(cause: string): string {
+/**
+ * Describes a cause in words, such as "web-1 on iad-2 is failing: the container exited with status 1". An unknown cause,
+ * from a region of a later release, is shown as it is.
+ */
+export function causeText(cause: string, example?: ExampleMachine): string {
+  if (cause === "failed-check" && example !== undefined) {
+    const { name, worker } = example;
+    const where = worker === undefined || name.startsWith(`${worker}/`) ? "" : ` on ${worker}`;
+    return `${name}${where} is ${statusText(example)}`;
+  }
   return Object.hasOwn(CAUSE_TEXTS, cause) ? CAUSE_TEXTS[cause as keyof typeof CAUSE_TEXTS] : cause;
 }

@@ -3,7 +3,8 @@
  * the global index, which says where the app should be serving, with each region's list of apps that have no healthy
  * machine. `AppTally` then summarises many apps for one finding.
  */
-import type { Apps } from "./facts.js";
+import type { ExampleMachine } from "@patina/endpoints";
+import type { Apps, ImpairedApp } from "./facts.js";
 
 /**
  * The states of an app, worst first:
@@ -25,6 +26,7 @@ export interface AppPlace {
   readonly class: string;
   /** Why none of the app's machines in the region is healthy, although some should be. */
   readonly cause?: string | undefined;
+  readonly example?: ExampleMachine | undefined;
   /** The region's clients get only the region's own machines of the app. */
   readonly local?: true;
 }
@@ -63,24 +65,35 @@ export class AppTally {
   readonly #all = new FirstNames();
   readonly #local = new FirstNames();
   readonly #causes = new Map<string, { region: string; cause: string; apps: number }>();
+  #examples: NonNullable<Apps["examples"]> = [];
 
-  add(app: string, places: readonly Pick<AppPlace, "region" | "cause" | "local">[]): void {
+  add(app: string, places: readonly Pick<AppPlace, "region" | "cause" | "example" | "local">[]): void {
     this.#all.add(app);
     if (places.some(isDownLocally)) this.#local.add(app);
-    for (const { region, cause } of places) {
+    for (const { region, cause, example } of places) {
       if (cause === undefined) continue;
+      if (cause === "failed-check" && example !== undefined) this.#addExample({ app, region, ...example });
       const causeCount = this.#causes.get(`${region} ${cause}`) ?? { region, cause, apps: 0 };
       this.#causes.set(`${region} ${cause}`, causeCount);
       causeCount.apps++;
     }
   }
 
+  /** Keeps the examples of the same apps as `names`, so that a message explains the apps that it names. */
+  #addExample(example: NonNullable<Apps["examples"]>[number]): void {
+    if (!this.#all.names.includes(example.app)) return;
+    const byApp = [...this.#examples, example].sort((a, b) => (a.app < b.app ? -1 : Number(a.app > b.app)));
+    this.#examples = byApp.slice(0, NAMED_MAX);
+  }
+
   get apps(): Apps {
+    const examples = this.#examples.filter(({ app }) => this.#all.names.includes(app));
     return {
       count: this.#all.count,
       names: this.#all.names,
       ...(this.#local.count > 0 && { local: { count: this.#local.count, names: this.#local.names } }),
       causes: [...this.#causes.values()].sort((a, b) => b.apps - a.apps),
+      ...(examples.length > 0 && { examples }),
     };
   }
 }
@@ -88,8 +101,14 @@ export class AppTally {
 /**
  * Summarises one region's own list of unhealthy apps, for when there is no index to show whether they run elsewhere.
  */
-export function tallyOf(region: string, byCause: Readonly<Record<string, readonly string[]>>): Apps {
+export function tallyOf(
+  region: string,
+  byCause: Readonly<Record<string, readonly string[]>>,
+  impaired: readonly ImpairedApp[] = [],
+): Apps {
+  const examples = new Map(impaired.map(({ app, example }) => [app, example]));
   const tally = new AppTally();
-  for (const [cause, apps] of Object.entries(byCause)) for (const app of apps) tally.add(app, [{ region, cause }]);
+  for (const [cause, apps] of Object.entries(byCause))
+    for (const app of apps) tally.add(app, [{ region, cause, example: examples.get(app) }]);
   return tally.apps;
 }

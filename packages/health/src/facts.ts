@@ -6,7 +6,7 @@
  * A fleet has one cluster of agents per region, and a cluster of routers (the global tier), which index where apps run.
  * Each cluster saves backups, called checkpoints, in an object store. A finding is a health warning.
  */
-import type { AppHealth, ChangedMachines } from "@patina/endpoints";
+import type { AppHealth, ChangedMachines, ExampleMachine } from "@patina/endpoints";
 import type { Severity } from "./kinds.js";
 
 export const GLOBAL = "global";
@@ -79,6 +79,8 @@ export interface Apps {
   readonly names: readonly string[];
   /** How many apps have each cause in each region, with the most common cause first. */
   readonly causes: readonly { readonly region: string; readonly cause: string; readonly apps: number }[];
+  /** A failing or starting machine of each of the first few apps that have one. Routers of 0.6.0 send none. */
+  readonly examples?: readonly (ExampleMachine & { readonly app: string; readonly region: string })[];
   /** The apps that are local in a region where they are unhealthy. Undefined if there are none. */
   readonly local?: SomeNames;
 }
@@ -110,6 +112,7 @@ export interface ImpairedApp {
   /** The first few of the `workerCount` workers on which the app is failing. */
   readonly workers: readonly string[];
   readonly workerCount: number;
+  readonly example?: ExampleMachine;
 }
 
 /** The apps that a region still serves, although half or more of their machines there are failing. */

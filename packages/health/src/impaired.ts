@@ -30,17 +30,26 @@ export function healthyText(machines: AppHealth): string {
   return `${number(machines.passing)} of ${number(totalOf(machines))} healthy`;
 }
 
-/** For example, `failing on iad-1, iad-2`. */
-export function failingText({ machines, workers, workerCount }: ImpairedApp): string {
-  if (workerCount === 0) return `${number(machines.failing)} failing`;
-  return `failing on ${abbreviatedList(workers, workerCount)}`;
+/** For example, `starting on iad-1`, or `failing on iad-1, iad-2; web-1: the container exited with status 1`. */
+export function failingText({ machines, workers, workerCount, example }: ImpairedApp): string {
+  const status = example?.status ?? "failing";
+  const where =
+    workerCount === 0
+      ? `${number(machines.failing)} ${status}`
+      : `${status} on ${abbreviatedList(workers, workerCount)}`;
+  return status === "failing" && example?.cause !== undefined ? `${where}; ${example.name}: ${example.cause}` : where;
 }
+
+const isOnlyStarting = ({ example }: ImpairedApp): boolean => example?.status === "starting";
 
 /** Summarises the regions' lists of impaired apps. An app that fails in several regions is shown with its worst. */
 export function summariseMostlyFailing(
   lists: Iterable<readonly [region: string, impaired: readonly ImpairedApp[] | undefined]>,
 ): MostlyFailingApps {
   const healthyShare = ({ machines }: ImpairedApp): number => machines.passing / totalOf(machines);
+  // A start is routine, so it must not hide a failure.
+  const byUrgency = (a: ImpairedApp, b: ImpairedApp): number =>
+    Number(isOnlyStarting(a)) - Number(isOnlyStarting(b)) || healthyShare(a) - healthyShare(b);
   const worstByApp = new Map<string, MostlyFailingApps["first"][number]>();
   let isWhole = true;
   for (const [region, impaired = []] of lists) {
@@ -48,20 +57,19 @@ export function summariseMostlyFailing(
     if (noted.length >= IMPAIRED_APPS_MAX) isWhole = false;
     for (const entry of noted) {
       const worst = worstByApp.get(entry.app);
-      if (worst === undefined || healthyShare(entry) < healthyShare(worst))
-        worstByApp.set(entry.app, { region, ...entry });
+      if (worst === undefined || byUrgency(entry, worst) < 0) worstByApp.set(entry.app, { region, ...entry });
     }
   }
-  const worstFirst = [...worstByApp.values()].sort(
-    (a, b) => healthyShare(a) - healthyShare(b) || (a.app < b.app ? -1 : 1),
-  );
+  const worstFirst = [...worstByApp.values()].sort((a, b) => byUrgency(a, b) || (a.app < b.app ? -1 : 1));
   return { count: worstFirst.length, first: worstFirst.slice(0, NAMED_MAX), isWhole };
 }
 
 export function mostlyFailingFindings(cluster: string, apps: MostlyFailingApps | undefined): Finding[] {
   const worst = apps?.first[0];
   if (apps === undefined || worst === undefined) return [];
-  const headline = `${count(apps.count, "app")} ${conjugateForCount(kindOf("mostly-failing-apps").title, apps.count)}`;
+  const { title } = kindOf("mostly-failing-apps");
+  const predicate = isOnlyStarting(worst) ? title.replace("failing", "starting") : title;
+  const headline = `${count(apps.count, "app")} ${conjugateForCount(predicate, apps.count)}`;
   const named = apps.first.map((it) => `${it.app} (${healthyText(it.machines)} in ${it.region}, ${failingText(it)})`);
   const detail = abbreviatedList(named, apps.count);
   const finding = findingOf("mostly-failing-apps", cluster, {
@@ -70,6 +78,7 @@ export function mostlyFailingFindings(cluster: string, apps: MostlyFailingApps |
     title: apps.isWhole ? headline : `At least ${headline}`,
     detail,
     text: `${apps.isWhole ? "" : "at least "}${headline}: ${detail}`,
+    ...(isOnlyStarting(worst) && { impact: "Starting machines get traffic as soon as their checks pass" }),
     remedy: `For details, run \`${explainCommand(worst.app)}\``,
   });
   return [{ ...finding, subject: APPS }];

@@ -40,7 +40,7 @@ export {
   needsFailingNote,
   summariseMostlyFailing,
 } from "./impaired.js";
-export { judgeFleet } from "./judge.js";
+export { findingsForPeople, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { agentsBeforeLocalApps, localAppFindings, localAppsCommand } from "./local-app-findings.js";
 export { isSupported } from "./releases.js";

@@ -3,7 +3,7 @@
  * problems, warnings and notes of each cluster. `patina status`, the dashboard and the metric `patina_conditions` all
  * show this result, and have no rules of their own.
  */
-import { unhealthyAppFindings } from "./app-findings.js";
+import { reportsFailingApps, unhealthyAppFindings } from "./app-findings.js";
 import { nestUnderCauses, severityRank } from "./causes.js";
 import { findingsOfCluster } from "./conditions.js";
 import { emptiedAppFindings } from "./emptied.js";
@@ -33,6 +33,16 @@ export function judgeFleet(fleet: FleetFacts): Finding[] {
     ...fleet.clusters.flatMap(({ cluster, emptied }) => emptiedAppFindings(cluster, emptied)),
   ];
   return [...unhealthyAppFindings(fleet), ...problems, ...appNotes, ...warningsAndNotes];
+}
+
+/**
+ * Returns the findings to show to people, for whom one outage is one warning. The region's `failing-apps` is left out
+ * instead of nested under the finding about the same apps, because scripts look for it in the region's own list.
+ */
+export function findingsForPeople(fleet: FleetFacts): Finding[] {
+  return judgeFleet(fleet).filter(
+    ({ name, cluster }) => name !== "failing-apps" || !reportsFailingApps(fleet, cluster),
+  );
 }
 
 /** The findings about clusters and their agents, most severe first. Each has those that it causes nested under it. */

@@ -118,7 +118,7 @@ const ALERTED = {
                            "The registrar's machines may lose their traffic"],
   "registrar-problems":   ["warning", "has a registrar that reports errors", "Correct the source or the service definitions that the registrar names", "guide/use/register.md",
                            "The affected services may be missing or outdated"],
-  "failing-apps":         ["warning", "has apps whose health checks all fail", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints", REGIONAL],
+  "failing-apps":         ["warning", "has apps without a healthy machine", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints", REGIONAL],
   "removed-worker":       ["problem", "is still running after being removed", "Stop the host, or bring it back with `patina workers resume NAME CLUSTER`", "guide/operate/hosts.md#removing-a-host", WORKER],
   "renamed-worker":       ["problem", "has machines under its previous name", "Register those machines again", "guide/operate/hosts.md#reusing-a-workers-name", MACHINES],
   "duplicate-worker":     ["problem", "shares its name with another host", "Stop one host, or rename its worker", "guide/operate/hosts.md#reusing-a-workers-name",

@@ -64,7 +64,7 @@ test("a local app is down in one region although another is healthy, or has not 
   tally.add("db", places);
   expect(judgeFleet({ clusters: [], hurt: { down: tally.apps, degraded: NONE, uncounted: [] } })).toMatchObject([
     {
-      text: "1 app is down: db (in iad, health checks are failing)",
+      text: "1 app is down: db (in iad, machines are failing)",
       impact: expect.stringContaining("Because db is local"),
     },
   ]);

@@ -6,13 +6,15 @@
  * The registrar also holds a lease at the host's agent. If the registrar dies, the lease expires, and the rows count as
  * unhealthy. Each renewal carries a report of failing checks and other problems.
  */
-import { FAILING_TAG, formatAddress } from "@patina/endpoints";
+import { describingMeta, FAILING_TAG, formatAddress, type MachineStatus } from "@patina/endpoints";
+import { monotonicMs } from "@patina/system";
 import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
 import { type Lease, leaseReportOf, shortLine } from "./lease.js";
 import { type DiscoveredService, type Reason, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
 import type { OwnRows } from "./own-rows.js";
 import type { Row, StoredRows } from "./row-changes.js";
 import type { Say } from "./say.js";
+import { type JudgedService, Starts } from "./starts.js";
 import { UnlistedRows } from "./unlisted-row.js";
 import { readSource } from "./unreadable-source.js";
 import { countsAsFailing, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.js";
@@ -32,13 +34,10 @@ export interface RowSyncOptions {
   readonly say: Say;
 }
 
-interface JudgedService extends Verdict {
-  readonly service: DiscoveredService;
-}
-
 export class RowSync {
   readonly #options: RowSyncOptions;
   readonly #unlistedRows: UnlistedRows;
+  readonly #starts: Starts;
   /** Why each failing row was stopped in the last pass, by row id. */
   #failureReasons = new Map<string, Reason>();
   /**
@@ -51,6 +50,7 @@ export class RowSync {
   constructor(options: RowSyncOptions) {
     this.#options = options;
     this.#unlistedRows = new UnlistedRows(options.earlier, options.worker.host);
+    this.#starts = new Starts(options.earlier);
   }
 
   /** Brings the rows up to date, and returns the problems to log. Throws if the source or the agent is down. */
@@ -68,7 +68,10 @@ export class RowSync {
     const checks = health.checks();
     const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
     source.noteStarted?.(judged.filter(({ state }) => state === "started").map(({ service }) => service));
-    const wantedRows = new Map(judged.map((it) => [it.service.id, this.#buildRow(it.service, it)]));
+    const nowMs = monotonicMs();
+    const described = this.#starts.describe(judged, nowMs);
+    health.announceChangeAfter(name, this.#starts.msUntilNextEnd(nowMs));
+    const wantedRows = new Map(described.map((it) => [it.service.id, this.#buildRow(it.service, it, it.shown)]));
     const warnings = judged.flatMap(({ service, warning }) =>
       warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
     );
@@ -109,8 +112,10 @@ export class RowSync {
     return verdictOn({ service, maintenance, checks, earlier: stateAtStart, isOnlyPassing });
   }
 
-  #buildRow(service: DiscoveredService, verdict: Verdict): Row {
-    const { app, host, port, meta, isUnreachable = false } = service;
+  #buildRow(service: DiscoveredService, verdict: Verdict, status: MachineStatus): Row {
+    const { app, host, port, isUnreachable = false } = service;
+    const added = Object.entries(describingMeta(status, service.container));
+    const meta = { ...service.meta, ...Object.fromEntries(added.filter(([key]) => !Object.hasOwn(service.meta, key))) };
     // `FAILING_TAG` marks a service that should be serving but is stopped. A service may not set this tag itself.
     const serviceTags = service.tags.filter((tag) => tag !== FAILING_TAG);
     const tags = countsAsFailing(verdict, service) ? [...serviceTags, FAILING_TAG] : serviceTags;

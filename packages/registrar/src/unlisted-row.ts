@@ -4,7 +4,7 @@
  * traffic. The real health checks are unknown, so a TCP check of the service's port replaces them.
  */
 import { readService } from "@patina/consul-protocol";
-import { hasFailingTag } from "@patina/endpoints";
+import { hasFailingTag, metaOf } from "@patina/endpoints";
 import type { DiscoveredService, Listing } from "./listing.js";
 import type { StoredRows } from "./row-changes.js";
 
@@ -59,6 +59,7 @@ export function serviceOfRow(
     return {
       ...service,
       host,
+      meta: metaOf(row), // Without the row's status, which would otherwise count as a key of the user's.
       state: state === "started" ? state : "stopped",
       // The tag marks a service that should be serving but is stopped. Without it, the field is undefined rather than
       // false, so that the registrar decides from the service's state.

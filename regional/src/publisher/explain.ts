@@ -6,6 +6,7 @@
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import {
+  containerOf,
   demotedRows,
   type EndpointRules,
   hasIgnoredZeroWeight,
@@ -13,10 +14,13 @@ import {
   type ListedMachine,
   listMachines,
   machineIdOf,
+  type MachineRow,
+  type RegionMachines,
   NO_WORKER,
   REASON_TEXTS,
   rowPrefix,
   startedStateOf,
+  statusOfRow,
   healthOfRow,
   explainIfUnhealthy,
 } from "@patina/endpoints";
@@ -95,6 +99,11 @@ export function explainApp(
     ...(database.orders.localApps?.has(app) === true && { local: true }),
     not_passing: unhealthy.length,
     not_passing_machines: unhealthyDetails,
+    descriptions: describe(
+      regionalState,
+      unhealthy.map(({ row }) => row),
+      endpointRules,
+    ),
     zero_weights: zeroWeightsOf([...machinesByRow.values()]),
     unreachable_workers: [...workers].filter(isUnheard),
     leases: leasesOf([...machinesByRow.values()], availability),
@@ -114,6 +123,20 @@ export function explainApp(
     quarantine_reasons: database.apps.quarantineReasons(app),
     hlc: String(database.highWater()), // The latest timestamp in the whole database.
   };
+}
+
+function describe(
+  region: RegionMachines,
+  unhealthy: readonly MachineRow[],
+  rules: EndpointRules,
+): GivenAnswer<Api["explainInRegion"]>["descriptions"] {
+  const excluded = new Set(unhealthy);
+  const containers = region.instances.filter((row) => !excluded.has(row) && containerOf(row) !== undefined);
+  return [...unhealthy.slice(0, NAMED_MAX), ...containers.slice(0, NAMED_MAX)].map((row) => ({
+    id: machineIdOf(row, rules),
+    ...statusOfRow(region, row, rules),
+    container: containerOf(row),
+  }));
 }
 
 function zeroWeightsOf(machines: readonly ListedMachine[]): string[] | undefined {

@@ -17,6 +17,8 @@ import {
   AppTrouble,
   countByHealth,
   type EndpointRules,
+  exampleAmong,
+  type ExampleMachine,
   failingWorkersOf,
   listMachines,
   NO_MACHINES,
@@ -178,7 +180,7 @@ function registerMetricsAndFinding(daemon: Daemon, census: () => Census | undefi
     const named = apps.map((it) => `${it.app} (${failingText(it)})`);
     return apps[0] === undefined
       ? undefined
-      : `every machine of these apps is failing its health checks in this region: ${joinNames(named, ", ")}. See why with \`patina apps explain ${shellWord(apps[0].app)}\``;
+      : `no machine of these apps is healthy in this region: ${joinNames(named, ", ")}. See why with \`patina apps explain ${shellWord(apps[0].app)}\``;
   });
 }
 
@@ -275,6 +277,7 @@ class Census {
     const { daemon, workers, endpointRules } = this.#parts;
     let health = NO_MACHINES;
     const failingWorkers = new Set<string>();
+    let example: ExampleMachine | undefined;
     const trouble = new AppTrouble();
     for (const instances of scanInstances(daemon.database, app, PAGE_ROWS)) {
       // Moves between regions are ignored here, because resolving them needs the whole app. Each region counts the rows
@@ -285,10 +288,11 @@ class Census {
       const machines = listMachines([page], endpointRules);
       for (const worker of failingWorkersOf(machines)) failingWorkers.add(worker);
       health = countByHealth(machines, health);
+      example = exampleAmong(machines, example);
       trouble.add(page, endpointRules);
       yield "counted-page";
     }
-    this.tally.record(app, health, trouble.cause, [...failingWorkers]);
+    this.tally.record(app, health, trouble.cause, [...failingWorkers], example);
   }
 
   /** Whether the count is up to date, apart from at most `toleratedApps` recently changed apps. */

@@ -8,7 +8,7 @@
  */
 import { appNameProblem } from "@patina/base";
 import { UNHEALTHY_APPS_MAX } from "@patina/contract";
-import { type AppHealth, type Cause, HEALTHS, isAllFailing, NO_MACHINES } from "@patina/endpoints";
+import { type AppHealth, type Cause, type ExampleMachine, HEALTHS, isAllFailing, NO_MACHINES } from "@patina/endpoints";
 import { IMPAIRED_APPS_MAX, type ImpairedApp, isMostlyFailing, needsFailingNote } from "@patina/health";
 
 /**
@@ -32,7 +32,13 @@ export class HealthTally {
   }
 
   /** `cause` says why the app is unhealthy, and is undefined if it is not. */
-  record(app: string, health: AppHealth, cause: Cause | undefined, failingWorkers: readonly string[]): void {
+  record(
+    app: string,
+    health: AppHealth,
+    cause: Cause | undefined,
+    failingWorkers: readonly string[],
+    example?: ExampleMachine,
+  ): void {
     const before = this.#byApp.get(app) ?? NO_MACHINES;
     for (const kind of HEALTHS) this.totals[kind] += health[kind] - before[kind];
     if (HEALTHS.some((kind) => health[kind] > 0)) this.#byApp.set(app, health);
@@ -41,7 +47,13 @@ export class HealthTally {
     if (health.failing + health.silent === 0) this.#impaired.delete(app);
     else {
       const workers = failingWorkers.toSorted().slice(0, WORKERS_NAMED_MAX);
-      this.#impaired.set(app, { app, machines: health, workers, workerCount: failingWorkers.length });
+      this.#impaired.set(app, {
+        app,
+        machines: health,
+        workers,
+        workerCount: failingWorkers.length,
+        ...(example && { example }),
+      });
     }
 
     if (!isAllFailing(health)) this.#failingSinceMs.delete(app);

@@ -6,7 +6,7 @@
 import { PatinaClient, serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type EndpointRules, machineIdOf, healthOfRow } from "@patina/endpoints";
+import { containerOf, type EndpointRules, machineIdOf, healthOfRow, statusOfRow } from "@patina/endpoints";
 import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
 import { workerColumns } from "../machines/machines.js";
@@ -111,7 +111,14 @@ function machinesOf(
   const machines = found.map(({ app, row }) => {
     const address = row[endpointRules.addressColumn];
     const standing = healthOfRow(healthContext, row, endpointRules) ?? "idle";
-    return { id: machineIdOf(row, endpointRules), app, address: typeof address === "string" ? address : "", standing };
+    return {
+      id: machineIdOf(row, endpointRules),
+      app,
+      address: typeof address === "string" ? address : "",
+      standing,
+      ...statusOfRow(healthContext, row, endpointRules),
+      container: containerOf(row),
+    };
   });
   return { machines, leftOut };
 }

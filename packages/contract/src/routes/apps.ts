@@ -11,7 +11,7 @@ import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
-import { localApps } from "../shapes/health.js";
+import { localApps, machineDescription } from "../shapes/health.js";
 import {
   availabilityFields,
   endpointList,
@@ -38,7 +38,7 @@ const WAIT_MS = amount("At a worker: how long to wait for the write in `wait`, i
 const MACHINES = whole(`The most machines to return. Default: ${INSTANCES_PAGE.usual}.`, 1, INSTANCES_PAGE.max);
 const TIME = "A time with its zone, or an age such as 90s, 2h or 3d.";
 
-const machineState = () => ({ state: z.string(), worker: z.string(), address: z.string() });
+const machineState = () => ({ state: z.string(), worker: z.string(), address: z.string(), ...machineDescription() });
 
 /** The fields that say how complete a response from the history is. */
 const historyEnd = () => {

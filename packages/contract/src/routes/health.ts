@@ -12,7 +12,16 @@ import { z } from "zod";
 import { flag, oneOf, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
-import { emptiedApp, hurtApps, impairedApp, localApps, machineCounts, severity } from "../shapes/health.js";
+import {
+  emptiedApp,
+  hurtApps,
+  impairedApp,
+  localApps,
+  exampleMachine,
+  machineCounts,
+  machineDescription,
+  severity,
+} from "../shapes/health.js";
 import { NEWER, strings } from "../shapes/values.js";
 
 /** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
@@ -37,6 +46,7 @@ const workerReport = named("WorkerReport", () => {
     app: z.string(),
     address: z.string(),
     standing: z.string().describe("`passing`, `idle`, or the reason why the machine gets no traffic."),
+    ...machineDescription(),
   });
   return z.object({
     region: z.string(),
@@ -76,8 +86,9 @@ export const healthRoutes = declare({
       const machines = machineCounts()
         .optional()
         .describe(`Present if the region reports failing or unreachable machines. ${NEWER}`);
+      const example = exampleMachine().optional().describe(`One of the machines that count as failing. ${NEWER}`);
       const local = z.literal(true).optional().describe("The region's clients get only its own machines of the app.");
-      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause, machines, local }));
+      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause, machines, example, local }));
       return z.object({
         total: z.int(),
         hurt: hurtApps(),

@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import { named } from "../schema.js";
+import { machineDescription } from "./health.js";
 import { result } from "./placement.js";
 import { indexGrade, missingRegion, NEWER, placementClass, stamp, strings } from "./values.js";
 
@@ -52,6 +53,10 @@ export const regionExplanation = named("RegionExplanation", () =>
     // How many of the machines get no traffic.
     not_passing: z.int().optional().describe(NEWER),
     not_passing_machines: z.array(excludedMachine()).optional(),
+    descriptions: z
+      .array(z.object({ id: z.string(), ...machineDescription() }))
+      .optional()
+      .describe(`The status of each machine in \`not_passing_machines\`, and of up to 100 other containers. ${NEWER}`),
     zero_weights: strings()
       .optional()
       .describe(`Up to 100 machines whose stored weight is 0 or less, and therefore counts as 1. ${NEWER}`),

@@ -3,6 +3,7 @@
  * `patina status` shows it. `HurtApps` is the released name for the summary of unhealthy apps, and an "emptied" app is
  * one that has recently lost its last endpoint.
  */
+import { STATUSES } from "@patina/endpoints";
 import { SEVERITIES } from "@patina/health";
 import { z } from "zod";
 import { lazy, named } from "../schema.js";
@@ -41,11 +42,42 @@ export const localApps = named("LocalApps", () =>
   }),
 );
 
+const containerLabel = named("Container", () =>
+  z.object({
+    name: z.string(),
+    image: z.string().optional(),
+    unit: z.string().optional().describe("The systemd unit that runs the container."),
+  }),
+);
+
+/** The fields that describe a machine for people. */
+export const machineDescription = () => ({
+  status: z
+    .string()
+    .optional()
+    .describe(`One of ${STATUSES.join(", ")}. ${NEWER}`),
+  cause: z.string().optional().describe("Why the machine is not healthy, in words."),
+  container: containerLabel().optional(),
+});
+
+export const exampleMachine = named("ExampleMachine", () =>
+  z.object({
+    name: z.string().describe("The name of its container, or else its id."),
+    worker: z.string().optional(),
+    status: z.string().describe("`starting` if all machines that count as failing are starting, or else `failing`."),
+    cause: z.string().optional(),
+  }),
+);
+
 const someApps = named("SomeApps", () =>
   z.object({
     count: z.int(),
     names: strings().describe("The names of the first few apps."),
     causes: z.array(z.object({ region: z.string(), cause: z.string(), apps: z.int() })),
+    examples: z
+      .array(z.object({ app: z.string(), region: z.string(), ...exampleMachine().shape }))
+      .optional()
+      .describe(`A failing or starting machine of each of the first few apps that have one. ${NEWER}`),
     local: someNames().optional().describe("The apps that are local in a region where they are unhealthy, if any."),
   }),
 );
@@ -87,6 +119,7 @@ export const impairedApp = named("ImpairedApp", () =>
     machines: machineCounts(),
     workers: strings().describe("The first few workers on which the app is failing."),
     workerCount: z.int().describe("The number of workers on which the app is failing."),
+    example: exampleMachine().optional().describe(NEWER),
   }),
 );
 

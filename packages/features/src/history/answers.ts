@@ -64,9 +64,11 @@ export async function machinesAt(
     return { at: iso(atMs), complete: false, machines: [], regions: [], missing, more: false };
   }
   // Weights are left out, because they are unknown for any period that an earlier release recorded.
-  const existing = [...states.values()].flatMap(({ id, state: it }) =>
-    it === null ? [] : [{ region, id, state: it.state, worker: it.worker, address: it.address }],
-  );
+  const existing = [...states.values()].flatMap(({ id, state }) => {
+    if (state === null) return [];
+    const { weight: _weight, ...machine } = state;
+    return [{ region, id, ...machine }];
+  });
   const more = Math.max(currentMachines.length, existing.length) > MACHINES_MAX;
   const machines = existing.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MACHINES_MAX);
   return {

@@ -102,7 +102,7 @@ test("weight changes are recorded across restarts, and none is invented after an
     db.close();
     expect(present?.slice(5)).toEqual(['["started","w","h:1"]']);
   };
-  expect(run(0.2, 0.2, 1)).toEqual(["started", "weight 0.2 → 1"]);
+  expect(run(0.2, 0.2, 1)).toEqual(["healthy", "weight 0.2 → 1"]);
   expect(run(3)).toEqual(["weight 1 → 3"]);
   runEarlierRelease();
   expect(run(5, 6)).toEqual(["weight 5 → 6"]);

@@ -13,6 +13,14 @@ import { bootId } from "@patina/system";
 import { BatchSql } from "./batch-sql.js";
 import { PresentWeights, WEIGHTS_SCHEMA } from "./present-weights.js";
 import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
+import {
+  DESCRIPTIONS_SCHEMA,
+  encodeDescription,
+  encodeState,
+  isSameStatus,
+  parseState,
+  PRESENT_DESCRIPTION,
+} from "./stored-states.js";
 
 /**
  * The journal's tables:
@@ -29,11 +37,13 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS runs (began INTEGER, ended INTEGER);
   CREATE TABLE IF NOT EXISTS complete (since INTEGER);
   CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);
-  ${WEIGHTS_SCHEMA}`;
+  ${WEIGHTS_SCHEMA}
+  ${DESCRIPTIONS_SCHEMA}`;
 
 const FIND_PRESENT = new BatchSql(
   (position) => `${position}, ?, ?`,
-  (values) => `SELECT column1, app, at, value, (SELECT weight FROM weights WHERE tbl = column2 AND key = column3)
+  (values) => `SELECT column1, app, at, value, (SELECT weight FROM weights WHERE tbl = column2 AND key = column3),
+    ${PRESENT_DESCRIPTION}
     FROM (${values}) CROSS JOIN present ON tbl = column2 AND key = column3`,
 );
 // Without OR FAIL, SQLite would copy pages in order to undo half a statement. Any error discards the whole transaction.
@@ -86,6 +96,7 @@ interface Present {
   readonly at: number;
   readonly value: string;
   readonly weight: number | null;
+  readonly description: string | null;
 }
 
 export class HistoryJournal {
@@ -158,7 +169,8 @@ export class HistoryJournal {
     const present = this.#findPresent(observations);
     const added: unknown[][] = [];
     const changes: unknown[][] = [];
-    for (const [index, { table, key, id, atMs, row }] of observations.entries()) {
+    for (const [index, observation] of observations.entries()) {
+      const { table, key, id, atMs, row } = observation;
       const before = present.get(index);
       const value = row && JSON.stringify([row.state, row.worker, row.address]);
       const weight = row?.weight ?? WEIGHTS.usual;
@@ -168,22 +180,33 @@ export class HistoryJournal {
       }
       // A weight that was unknown counts as unchanged.
       const weightBefore = before?.weight ?? defaultWeight ?? weight;
-      if (before?.app === row?.app && before?.value === value && weightBefore === weight) continue;
-      const from = withWeight(before?.value, weightBefore);
+      const description = encodeDescription(row);
+      const descriptionBefore = before?.description ?? null;
+      // An unwritten row has a new description only because an earlier release recorded none.
+      const isUnwritten = descriptionBefore === null && atMs <= (before?.at ?? 0);
+      const isSameState = before?.app === row?.app && before?.value === value && weightBefore === weight;
+      if (isSameState && (isUnwritten || isSameStatus(descriptionBefore, description))) {
+        if (description !== descriptionBefore) this.#setDescription(observation, before?.at ?? atMs, description);
+        continue;
+      }
+      const isDescribed = description !== null || descriptionBefore !== null;
+      const from = before && encodeState(before.value, weightBefore, descriptionBefore, isDescribed);
       this.#ensureTransaction();
       // Never let a row's time go backwards. If another agent takes over the row, that agent's write wins even if its
       // clock is behind, so `atMs` can be earlier than the previous change.
       const at = Math.max(atMs, before?.at ?? 0);
+      if (isDescribed) this.#setDescription(observation, at, description);
       // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
       const hasLeftApp = before !== undefined && before.app !== row?.app;
       if (hasLeftApp) {
         changes.push([at, before.app, table, id, from, null]);
         this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
       }
-      if (row === undefined) continue;
+      if (row === undefined || value === undefined) continue;
+      const to = encodeState(value, weight, description, isDescribed);
       const staysInApp = before !== undefined && !hasLeftApp;
       // A write from before the history began only sets the present state, and is not listed as a change.
-      if (at >= sinceMs) changes.push([at, row.app, table, id, staysInApp ? from : null, withWeight(value, weight)]);
+      if (at >= sinceMs) changes.push([at, row.app, table, id, staysInApp ? from : null, to]);
       // An UPDATE does not have to touch the index by app.
       if (staysInApp)
         this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
@@ -193,15 +216,21 @@ export class HistoryJournal {
       this.#sql(sql).run(...params);
   }
 
+  #setDescription({ table, key }: RowName, at: number, description: string | null): void {
+    this.#ensureTransaction();
+    if (description === null) this.#sql("DELETE FROM descriptions WHERE tbl = ? AND key = ?").run(table, key);
+    else this.#sql("REPLACE INTO descriptions VALUES (?, ?, ?, ?)").run(table, key, at, description);
+  }
+
   /** Returns the last states of the known rows, by their index in `rows`. */
   #findPresent(rows: readonly RowName[]): Map<number, Present> {
     const present = new Map<number, Present>();
     for (const { sql, params, offset } of FIND_PRESENT.batches(rows.map(({ table, key }) => [table, key]))) {
       const found = this.#sql(sql)
         .raw()
-        .all(...params) as [number, string, number, string, number | null][];
-      for (const [position, app, at, value, weight] of found)
-        present.set(offset + position, { app, at, value, weight });
+        .all(...params) as [number, string, number, string, number | null, string | null][];
+      for (const [position, app, at, value, weight, description] of found)
+        present.set(offset + position, { app, at, value, weight, description });
     }
     return present;
   }
@@ -280,9 +309,14 @@ export class HistoryJournal {
 
   /** Each machine's state is in `to`. */
   currentMachines(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {
-    type Row = [table: string, id: string, value: string];
-    const rows = this.#sql("SELECT tbl, id, value FROM present WHERE app = ? LIMIT ?").raw().all(app, limit) as Row[];
-    return rows.map(([table, id, value]) => ({ table, id, to: parseState(value) }));
+    type Row = [table: string, id: string, value: string, description: string | null];
+    const sql = `SELECT tbl, id, value, ${PRESENT_DESCRIPTION} FROM present WHERE app = ? LIMIT ?`;
+    const rows = this.#sql(sql).raw().all(app, limit) as Row[];
+    return rows.map(([table, id, value, description]) => ({
+      table,
+      id,
+      to: parseState(encodeState(value, WEIGHTS.usual, description, false)),
+    }));
   }
 
   /** Iterates over an app's current machines. Finish or abandon the iteration before using the journal again. */
@@ -315,20 +349,4 @@ export class HistoryJournal {
 /** True for an error that only a damaged file causes. */
 export function isCorruptionError(thrown: unknown): boolean {
   return thrown instanceof Database.SqliteError && /^SQLITE_(CORRUPT|NOTADB)/.test(thrown.code);
-}
-
-/** Appends the weight to a state's JSON array, for `changes`. Earlier releases ignore a fourth element there. */
-function withWeight(state: string | undefined, weight: number): string | undefined {
-  return state === undefined || weight === WEIGHTS.usual ? state : `${state.slice(0, -1)},${weight}]`;
-}
-
-function parseState(text: string | null): MachineState | null {
-  if (text === null) return null;
-  try {
-    const [state, worker, address, weight] = JSON.parse(text) as [string, string, string, number?];
-    return { state, worker, address, ...(weight !== undefined && { weight }) };
-  } catch {
-    // SQLite checks the structure of its pages, but not the values in them.
-    throw new Database.SqliteError("a stored state is not valid JSON", "SQLITE_CORRUPT");
-  }
 }

@@ -1,10 +1,10 @@
 /**
  * Each agent can keep a history of which machines ran where. This file reads what that history needs from the agent's
- * database: each machine's app, state, worker, address, weight and timestamp (`_patina_hlc`). Users define their own
+ * database: each machine's app, state, worker, address, weight, status and timestamp (`_patina_hlc`). Users define their own
  * tables, so the queries are generated from the current schema.
  */
 import { type ChangedRow, hlcToMs, type SqlValue, valueToJson } from "@patina/base";
-import { weightOf, WORKER_COLUMN } from "@patina/endpoints";
+import { describedStateOf, weightOf, WORKER_COLUMN } from "@patina/endpoints";
 import { encodeKey, quoteName, rowsTable, type ReplicatedDatabase } from "@patina/database";
 import { BatchSql } from "./batch-sql.js";
 import type { RowObservation } from "./journal.js";
@@ -95,7 +95,7 @@ export class MachineRows {
 }
 
 /** The number of leading columns, which `observationOf` reads. The key or a batch position follows. */
-const CELLS = 7;
+const CELLS = 8;
 
 function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: string): Queries {
   const columns = database.columns(table);
@@ -106,6 +106,7 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
     addressColumn,
     columns.find((name) => /^(weight|Weight|WEIGHT)$/.test(name)),
     "tags",
+    "meta",
   ];
   // A column that the table lacks is selected as NULL, so that every table gives the same layout.
   const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
@@ -130,13 +131,14 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
 }
 
 function observationOf(table: string, key: readonly SqlValue[], values: readonly SqlValue[]): RowObservation {
-  const [stamp, app, state, worker, address, weight, tags] = values;
+  const [stamp, app, state, worker, address, weight, tags, meta] = values;
   const row = {
     app: textOf(app),
     state: textOf(state),
     worker: textOf(worker),
     address: textOf(address),
     weight: weightOf({ weight, tags }),
+    ...describedStateOf(textOf(state), { tags, meta }),
   };
   return { table, key: encodeKey(key), id: idOf(key), atMs: hlcToMs(stamp as bigint), row };
 }

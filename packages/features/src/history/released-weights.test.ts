@@ -26,10 +26,10 @@ test("the recorded weights stay, and the first scan finds those that have change
     const row = { app, state: "started", worker: "iad-1", address, weight };
     journal.record([{ table: "machines", key: encodeKey([id]), id, atMs: RESTARTED_MS, row }]);
   };
-  expect(changesOf("web")).toEqual(["started", "weight 0.1 → 0.2"]);
+  expect(changesOf("web")).toEqual(["healthy", "weight 0.1 → 0.2"]);
 
   scan("canary", "web", "10.0.0.1:80", 1);
-  expect(changesOf("web")).toEqual(["started", "weight 0.1 → 0.2", "weight 0.2 → 1"]);
+  expect(changesOf("web")).toEqual(["healthy", "weight 0.1 → 0.2", "weight 0.2 → 1"]);
   // The default weight is not stored, so this change shows only if the stored weights count as complete.
   scan("iad-1/docker/0bef279b877f", "blog", "127.0.0.1:47314", 3);
   expect(changesOf("blog").at(-1)).toBe("weight 1 → 3");

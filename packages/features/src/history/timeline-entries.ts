@@ -3,7 +3,7 @@
  * close together, such as a deployment, are summarised as one entry, called a burst. The texts contain durations but no
  * clock times, because the readers may be in any time zone.
  */
-import { changeText, DEPLOY_PAUSE_MS, type Outage, type TimelineEntry } from "@patina/endpoints";
+import { changeText, DEPLOY_PAUSE_MS, isStatusChange, type Outage, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
 import type { OutageKind } from "@patina/database";
 import type { AppChange } from "./journal.js";
@@ -62,6 +62,7 @@ export class AppBursts {
   readonly #earliest = new Map<string, Burst>();
 
   add({ app, at, from, to }: AppChange): void {
+    if (isStatusChange({ from, to })) return;
     let burst = this.#earliest.get(app);
     if (burst === undefined || at < burst.firstMs - DEPLOY_PAUSE_MS || at > burst.lastMs + DEPLOY_PAUSE_MS) {
       burst = { app, firstMs: at, lastMs: at, counts: new Map() };

@@ -7,11 +7,11 @@
  * The work is done only on request; it writes nothing to the index, and subscribes to no app.
  */
 import type { API, GivenAnswer } from "@patina/contract";
-import type { AppHealth } from "@patina/endpoints";
 import {
   type AppPlace,
   appStateOf,
   AppTally,
+  type ImpairedApp,
   needsFailingNote,
   summariseMostlyFailing,
   type UnhealthyApps,
@@ -38,8 +38,8 @@ interface HealthCount {
   readonly hurt: UnhealthyApps;
   /** Why each unhealthy app is unhealthy, by region and then by app. */
   readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
-  /** The machine counts of the apps that have failing or unreachable machines, by region and then by app. */
-  readonly machines: ReadonlyMap<string, ReadonlyMap<string, AppHealth>>;
+  /** The apps that have failing or unreachable machines, by region and then by app. */
+  readonly impaired: ReadonlyMap<string, ReadonlyMap<string, ImpairedApp>>;
   /** The apps that a region still serves, although half or more of their machines there are failing. */
   readonly mostlyFailing: readonly string[];
   /** The names of the down apps, sorted. */
@@ -82,10 +82,10 @@ export class FleetApps {
     // `namesForPage` returns one name more than `limit` if there is a next page.
     const names = only === undefined ? await namesForPage(question, groups, this.#source.map) : [only];
     const apps = names.slice(0, limit).map((app) => {
-      const regions = this.#regionsWithCauses(app, counted.causes).map((place) => ({
-        ...place,
-        machines: counted.machines.get(place.region)?.get(app),
-      }));
+      const regions = this.#regionsWithCauses(app, counted.causes).map((place) => {
+        const { machines, example } = counted.impaired.get(place.region)?.get(app) ?? {};
+        return { ...place, machines, example };
+      });
       const emptied = counted.emptied?.get(app);
       // An emptied app has just lost its last endpoint. It counts as not running, even if the index still lists it as
       // serving. A local app may have been emptied in only some of its regions.
@@ -120,7 +120,7 @@ export class FleetApps {
     return {
       hurt: { down: none, degraded: none, uncounted: this.#source.indexedRegions() },
       causes: new Map(),
-      machines: new Map(),
+      impaired: new Map(),
       mostlyFailing: [],
       down: [],
       degraded: [],
@@ -150,6 +150,7 @@ export class FleetApps {
     }
 
     // 3. Classify each reported app. A tally summarises a group by its size, its causes and its first few names.
+    const { impaired, mostlyFailing } = await indexImpaired(lists, names);
     const down = { tally: new AppTally(), names: [] as string[] };
     const degraded = { tally: new AppTally(), names: [] as string[] };
     await forEachInBatches([...names].sort(), (app) => {
@@ -158,7 +159,10 @@ export class FleetApps {
       const health = appStateOf(regions, uncounted);
       if (health !== "down" && health !== "degraded") return;
       const group = health === "down" ? down : degraded;
-      group.tally.add(app, regions);
+      group.tally.add(
+        app,
+        regions.map((it) => ({ ...it, example: impaired.get(it.region)?.get(app)?.example })),
+      );
       group.names.push(app);
     });
 
@@ -171,8 +175,15 @@ export class FleetApps {
       mostlyFailing: summariseMostlyFailing([...lists].map(([region, list]) => [region, list?.impaired] as const)),
       uncounted,
     };
-    const impaired = await indexImpaired(lists, names);
-    return { hurt, causes, ...impaired, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
+    return {
+      hurt,
+      causes,
+      impaired,
+      mostlyFailing,
+      down: down.names,
+      degraded: degraded.names,
+      emptied: emptied?.apps,
+    };
   }
 
   /**
@@ -195,16 +206,16 @@ export class FleetApps {
 async function indexImpaired(
   lists: ReadonlyMap<string, RegionUnhealthyApps | undefined>,
   unhealthy: ReadonlySet<string>,
-): Promise<Pick<HealthCount, "machines" | "mostlyFailing">> {
-  const machines = new Map<string, Map<string, AppHealth>>();
+): Promise<Pick<HealthCount, "impaired" | "mostlyFailing">> {
+  const impaired = new Map<string, Map<string, ImpairedApp>>();
   const mostlyFailing = new Set<string>();
   for (const [region, list] of lists) {
-    const machinesByApp = new Map<string, AppHealth>();
-    machines.set(region, machinesByApp);
+    const byApp = new Map<string, ImpairedApp>();
+    impaired.set(region, byApp);
     await forEachInBatches(list?.impaired ?? [], (entry) => {
-      machinesByApp.set(entry.app, entry.machines);
+      byApp.set(entry.app, entry);
       if (needsFailingNote(entry) && !unhealthy.has(entry.app)) mostlyFailing.add(entry.app);
     });
   }
-  return { machines, mostlyFailing: [...mostlyFailing] };
+  return { impaired, mostlyFailing: [...mostlyFailing] };
 }

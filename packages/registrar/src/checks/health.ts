@@ -61,6 +61,8 @@ export class HealthChecks {
   readonly #listings = new Map<SourceName, Listing>();
   /** The running checks of all sources, by `checkKey`. */
   readonly #checksByKey = new Map<string, WatchedCheck>();
+  /** The timers of `announceChangeAfter`. */
+  readonly #announcements = new Map<SourceName, NodeJS.Timeout>();
   #isStopped = false;
 
   constructor(options: HealthOptions) {
@@ -138,6 +140,13 @@ export class HealthChecks {
 
   onChanged(listener: () => void): void {
     this.#events.on("changed", listener);
+  }
+
+  /** Calls the listeners of `onChanged` when a verdict will change with time alone. Replaces the source's last call. */
+  announceChangeAfter(source: SourceName, afterMs: number | undefined): void {
+    clearTimeout(this.#announcements.get(source));
+    if (afterMs === undefined) return;
+    this.#announcements.set(source, setTimeout(() => this.#events.emit("changed"), Math.ceil(afterMs)).unref());
   }
 
   /**

@@ -155,12 +155,15 @@ function warnIfIncomplete({ hurt: { uncounted, emptied } }: Page, health: string
 }
 
 function rowOf({ app, regions, health, emptied }: Page["apps"][number]): string[] {
-  const places = regions.map(({ region, class: cls }) => (cls === "serving" ? region : `${region} (${cls})`));
+  // The index calls a region `standby` whenever no machine is started there, even if they have all crashed.
+  const places = regions.map(({ region, class: cls, cause }) =>
+    cls === "serving" || cause !== undefined ? region : `${region} (${cls})`,
+  );
   const where = places.join(" ") + (regions.some(({ local }) => local === true) ? pc.dim(", local") : "");
   const loss =
     emptied && `${pc.yellow(`no endpoints${whereEmptied(emptied)}`)}: ${changedText(emptied)} ${ago(emptied.agoMs)}`;
-  const causes = regions.flatMap(({ region, cause }) =>
-    cause === undefined ? [] : `in ${region}, ${causeText(cause)}`,
+  const causes = regions.flatMap(({ region, cause, example }) =>
+    cause === undefined ? [] : `in ${region}, ${causeText(cause, example)}`,
   );
   const counts = regions.flatMap(({ region, cause, machines }) =>
     cause === undefined && machines !== undefined ? `${healthyText(machines)} in ${region}` : [],

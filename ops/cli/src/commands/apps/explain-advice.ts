@@ -8,9 +8,9 @@
  * A stored weight of zero is pointed out before these steps. It is not a fault, because it may mean "not set".
  */
 import { printable } from "@patina/base";
-import { DEPLOY_PAUSE_MS, type Endpoint, WEIGHTS } from "@patina/endpoints";
+import { type ContainerLabel, DEPLOY_PAUSE_MS, type Endpoint, WEIGHTS } from "@patina/endpoints";
 import { causeText, count, shellWord } from "@patina/health";
-import type { ExplainFacts, LocalLookup } from "./explain-facts.js";
+import { descriptionOf, type ExplainFacts, type LocalLookup } from "./explain-facts.js";
 import { type Disruption, disruptionIn, type NextStep, RECENT_MS } from "./explain-undo.js";
 
 export interface Advice extends Verdict {
@@ -138,13 +138,15 @@ function zeroWeightSteps({ regions, endpoints }: ExplainFacts): NextStep[] {
 }
 
 /** Collects the faults from the regions' reports. A machine that was stopped on purpose has no cause. */
-function machineFaults({ regions, endpoints }: ExplainFacts): MachineFault[] {
+function machineFaults(facts: ExplainFacts): MachineFault[] {
+  const { regions, endpoints } = facts;
   const faults: MachineFault[] = [];
   for (const { region, says: report } of regions) {
     for (const { id, cause, worker } of report?.not_passing_machines ?? []) {
       // A region's report ignores tags, but a lookup by tag keeps an unconfirmed machine that has no replacement.
       if (cause === "unconfirmed" && endpoints.some((it) => it.region === region && it.id === id)) continue;
-      if (cause !== undefined && cause !== "passing") faults.push({ region, cause, worker });
+      const { status, container } = descriptionOf(facts, { region, id }) ?? {};
+      if (cause !== undefined && cause !== "passing") faults.push({ region, cause, worker, status, container });
     }
   }
   return faults;
@@ -159,17 +161,31 @@ function removalSteps(facts: ExplainFacts): NextStep[] {
     }));
 }
 
-function remedyFor({ region, cause, worker }: MachineFault): NextStep {
+function remedyFor(fault: MachineFault): NextStep {
+  const { region, cause, worker } = fault;
   const endDrain = "End the drain if it is no longer needed. `patina status` shows who ordered it and why.";
   if (cause === "region-drained") return { advice: endDrain, command: `patina region resume --region ${region}` };
   if (cause === "drained" && worker !== undefined)
     return { advice: endDrain, command: `patina workers resume ${shellWord(worker)} --region ${region}` };
   if (cause === "registrar-down")
     return { ...CHECK_FLEET, advice: "Start the registrar or scheduler that this command names." };
-  if (cause === "failed-check")
-    return { advice: "Fix the service or its health check. Traffic returns as soon as the check passes." };
+  if (cause === "failed-check") return { advice: adviceOnFailure(fault) };
   if (cause === "invalid-address") return { advice: "Write each machine's address as HOST or HOST:PORT." };
   return CHECK_FLEET;
+}
+
+function adviceOnFailure({ status, container, worker }: MachineFault): string {
+  if (status === "starting") return "Wait for the starting machines. Each gets traffic as soon as its checks pass.";
+  if (container === undefined)
+    return "Fix the service or its health check. Traffic returns as soon as the check passes.";
+  const { name, unit } = container;
+  const subject = unit === undefined ? `the container ${name}` : `the unit ${unit}`;
+  return printable(`Read the logs of ${subject}${worker === undefined ? "" : ` on ${worker}`}, and fix or replace it.`);
+}
+
+function faultText({ region, cause, status }: MachineFault): string {
+  const isStarting = cause === "failed-check" && status === "starting";
+  return `in ${region}, ${isStarting ? "machines are starting" : causeText(cause)}`;
 }
 
 function withoutDuplicates(steps: readonly NextStep[]): NextStep[] {
@@ -201,6 +217,8 @@ interface MachineFault {
   readonly region: string;
   readonly cause: string;
   readonly worker: string | undefined;
+  readonly status: string | undefined;
+  readonly container: ContainerLabel | undefined;
 }
 
 /** The maximum number of regions, causes or remedies to name in one list. */
@@ -223,10 +241,7 @@ function judgeApp(
   const app = printable(facts.app);
   const healthy = endpoints.filter((it) => it.health === "passing" && !isUnreachableRegion(facts, it.region));
   const unreachable = [...endpoints, ...lookup.missing].filter((it) => isUnreachableRegion(facts, it.region));
-  const problems = [
-    ...unreachable.map(({ region }) => `${region} does not answer`),
-    ...faults.map(({ region, cause }) => `in ${region}, ${causeText(cause)}`),
-  ];
+  const problems = [...unreachable.map(({ region }) => `${region} does not answer`), ...faults.map(faultText)];
   const because = inParentheses(problems);
 
   if (healthy.length > 0) {

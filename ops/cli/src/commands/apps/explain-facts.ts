@@ -39,6 +39,16 @@ export interface ExplainQuestion {
   readonly tag?: string | undefined;
 }
 
+type Description = NonNullable<Answer<typeof API.explainInRegion>["descriptions"]>[number];
+
+/** Undefined for a healthy machine without a container, and in a region that runs 0.6.0. */
+export function descriptionOf(
+  { regions }: ExplainFacts,
+  { region, id }: Pick<Endpoint, "region" | "id">,
+): Description | undefined {
+  return regions.find((it) => it.region === region)?.says?.descriptions?.find((it) => it.id === id);
+}
+
 export const HISTORY_DAYS = 7;
 
 export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<ExplainFacts> {

@@ -38,6 +38,16 @@ test.each([
 });
 
 test.each([
+  ["0 w/docker/c started; 30 w/docker/c stopped", false],
+  ["0 w/file/c started; 30 w/file/c", false],
+  ["0 w/nomad/c started; 30 w/nomad/c", true],
+  ["0 w/docker/c started; 30 a; 30 w/docker/c", true],
+])("after %s, it is %s that an undo can help", (writes, canHelp) => {
+  const { advice = "", command = "" } = after(writes)?.undo ?? {};
+  expect(/undo/.test(advice + command)).toBe(canHelp);
+});
+
+test.each([
   ["30 a started wrong", true],
   ["30 a started wrong; 40 a started old", false],
   ["20 c started; 30 a; 30 b", false],

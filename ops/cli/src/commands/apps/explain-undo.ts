@@ -150,9 +150,13 @@ const CHECKPOINTED_WITHIN_MS = 15_000;
  */
 function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
   const { region, changes } = target;
+  // A registrar would overwrite the restored rows with what its source says.
+  const undoable = toUndo.run.find((it) => managerOf(it)?.isRegistrar !== true);
+  const ifMistake = `If the last change (${toUndo.text}) was a mistake`;
+  if (undoable === undefined) return { advice: `${ifMistake}, ${managerOf(toUndo.newest)?.advice}.` };
   const beganMs = Date.parse(toUndo.oldest.at);
   const { flags, scope } = selectRows(target, toUndo);
-  const lines = [...openingLines(toUndo), scope];
+  const lines = [...openingLines(ifMistake, undoable), scope];
   const previousChange = changes.find(({ at }) => at < toUndo.oldest.at);
   if (previousChange !== undefined && beganMs - Date.parse(previousChange.at) < CHECKPOINTED_WITHIN_MS)
     lines.push(
@@ -166,9 +170,8 @@ function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
   return { advice: lines.join("\n"), command };
 }
 
-function openingLines({ newest, text }: ChangesToUndo): string[] {
-  const ifMistake = `If the last change (${text}) was a mistake`;
-  const adviceAtSource = adviceForManagedRow(newest);
+function openingLines(ifMistake: string, change: HistoryChange): string[] {
+  const adviceAtSource = managerOf(change)?.advice;
   if (adviceAtSource === undefined)
     return [`${ifMistake}, preview its undo.`, "An undo restores rows, and does not start machines."];
   return [
@@ -229,15 +232,19 @@ function whereFlag(app: string, column: string): string {
  * program is a scheduler, or a registrar, which copies services from a source such as Docker. The id of a managed row
  * begins with `WORKER/SOURCE/`, as in `iad-1/docker/web`, or with `k8s/CLUSTER/` for a pod.
  */
-function adviceForManagedRow({ id, from: rowBefore }: HistoryChange): string | undefined {
+function managerOf({ id, from: rowBefore }: HistoryChange): { advice: string; isRegistrar: boolean } | undefined {
   const worker = rowBefore?.worker ?? "";
   if (worker === "")
-    return id.startsWith("k8s/") ? "roll it back in Kubernetes, from where a registrar copies the pods" : undefined;
+    return id.startsWith("k8s/")
+      ? { advice: "roll it back in Kubernetes, from where a registrar copies the pods", isRegistrar: true }
+      : undefined;
   const workerPrefix = `${worker}/`;
   if (!id.startsWith(workerPrefix)) return undefined;
   const [source = "", idAtSource] = id.slice(workerPrefix.length).split("/");
   if (idAtSource === undefined) return undefined;
-  return WORKER_SOURCES.includes(source)
+  const isRegistrar = WORKER_SOURCES.includes(source);
+  const advice = isRegistrar
     ? `restore the service on ${printable(worker)}, whose registrar writes these rows (source: ${source})`
     : `deploy again through the scheduler that holds the lease ${printable(source)} on ${printable(worker)}`;
+  return { advice, isRegistrar };
 }

@@ -3,7 +3,7 @@
  * by the endpoints, the latest changes and the next steps. Empty sections are omitted.
  */
 import { EXIT, printable } from "@patina/base";
-import { changeTextWithWeights, type Endpoint, formatAddress } from "@patina/endpoints";
+import { changeTextWithWeights, type Endpoint, formatAddress, statusText } from "@patina/endpoints";
 import { ago, duration } from "@patina/health";
 import { systemNow } from "@patina/system";
 import type { Command, CommandOptions } from "commander";
@@ -11,8 +11,9 @@ import { pc } from "../../colours.js";
 import { addFleetFlagInText, addFleetFlag } from "../../help/suggestions.js";
 import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.js";
 import { counted, print, renderTable } from "../../output.js";
+import { type Table, withContainers } from "./container-columns.js";
 import { type Advice, adviseOn, isOnUnreachableWorker, isUnreachableRegion } from "./explain-advice.js";
-import { type ExplainFacts, type ExplainQuestion, gatherFacts, HISTORY_DAYS } from "./explain-facts.js";
+import { descriptionOf, type ExplainFacts, type ExplainQuestion, gatherFacts, HISTORY_DAYS } from "./explain-facts.js";
 import { registrarSteps } from "./explain-registrars.js";
 import { beforeAndAfter } from "./history.js";
 
@@ -103,7 +104,7 @@ function section(title: string, body: string): string {
   return body === "" ? "" : `${pc.bold(title)}\n${body}`;
 }
 
-function tableOfSome(head: readonly string[], rows: readonly (readonly unknown[])[], total: number): string {
+function tableOfSome([head, rows]: Table, total: number): string {
   if (total === 0) return "";
   return renderTable(head, rows) + (total > rows.length ? pc.dim(`and ${total - rows.length} more\n`) : "");
 }
@@ -118,7 +119,9 @@ function endpointsText(facts: ExplainFacts, shownMax: number): string {
   });
   const monitors = new Set(shown.map((it) => whatMonitors(it, facts)));
   const notes = [...monitors].flatMap((it) => MONITOR_NOTES[it] ?? []);
-  const table = tableOfSome(["region", "machine", "address", "worker", "checked by"], rows, facts.endpoints.length);
+  const head = ["region", "machine", "address", "worker", "checked by"];
+  const containers = shown.map((it) => descriptionOf(facts, it)?.container);
+  const table = tableOfSome(withContainers([head, rows], containers), facts.endpoints.length);
   return table + notes.map((text) => `${text}\n`).join("");
 }
 
@@ -131,16 +134,22 @@ function whatMonitors({ id, region }: Endpoint, facts: ExplainFacts): keyof type
 }
 
 /** Lists the machines that get no traffic. Those with a fault come before those that were stopped on purpose. */
-function excludedText({ regions }: ExplainFacts, shownMax: number): string {
+function excludedText(facts: ExplainFacts, shownMax: number): string {
+  const { regions } = facts;
   const machines = regions.flatMap(({ region, says: report }) =>
     (report?.not_passing_machines ?? []).map((it) => ({ region, ...it })),
   );
   const faulty = machines.filter(({ cause }) => cause !== undefined);
   const stopped = machines.filter(({ cause }) => cause === undefined);
   const shown = [...faulty, ...stopped].slice(0, shownMax);
-  const rows = shown.map(({ region, address, id, why }) => [region, id, address, why]);
+  const rows = shown.map((it) => {
+    const { status = "healthy", cause } = descriptionOf(facts, it) ?? {};
+    // A healthy machine is listed because of its worker, region or address.
+    return [it.region, it.id, it.address, status === "healthy" ? it.why : statusText({ status, cause })];
+  });
+  const containers = shown.map((it) => descriptionOf(facts, it)?.container);
   const total = regions.reduce((sum, { says: report }) => sum + (report?.not_passing ?? 0), 0);
-  return tableOfSome(["region", "machine", "address", "reason"], rows, total);
+  return tableOfSome(withContainers([["region", "machine", "address", "reason"], rows], containers), total);
 }
 
 /**
@@ -171,11 +180,13 @@ function changesText({ history: { changes, regions, missing } }: ExplainFacts, n
     const when = `${it.at.replace(/\.\d+Z$/, "Z")} (${ago(nowMs - Date.parse(it.at))})`;
     return [when, it.region, it.id, changeTextWithWeights(it), beforeAndAfter(it, "address")];
   });
+  const head = ["when", "region", "machine", "change", "address"];
+  const containers = changes.slice(0, CHANGES_SHOWN).map(({ from, to }) => (to ?? from)?.container);
   // "No change" can be claimed only for the period that every region's history covers.
   const sinceMs = Math.max(nowMs - HISTORY_DAYS * 86_400_000, ...regions.map((it) => Date.parse(it.complete_since)));
   const where = missing.length === 0 ? "" : " in the other regions";
   return [
-    tableOfSome(["when", "region", "machine", "change", "address"], rows, changes.length),
+    tableOfSome(withContainers([head, rows], containers), changes.length),
     ...missing.map(({ region, reason }) => `The history of ${region} is unavailable: ${reason}\n`),
     rows.length === 0 && regions.length > 0
       ? `No change was recorded${where} in the past ${duration(nowMs - sinceMs)}.\n`

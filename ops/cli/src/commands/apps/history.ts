@@ -13,6 +13,7 @@ import { type CommonOptions, loadFleetForReading, withCommon } from "../../optio
 import { TIME_HELP, parseTimeForApi } from "../../options/typed-times.js";
 import { note, print, renderTable } from "../../output.js";
 import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.js";
+import { withContainers } from "./container-columns.js";
 
 interface HistoryFlags extends CommonOptions {
   readonly since: string;
@@ -51,7 +52,9 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
     beforeAndAfter(it, "worker"),
     beforeAndAfter(it, "address"),
   ]);
-  print(options.output, found, () => renderTable(["time", "region", "machine", "change", "worker", "address"], rows));
+  const head = ["time", "region", "machine", "change", "worker", "address"];
+  const containers = found.changes.map(({ from, to }) => (to ?? from)?.container);
+  print(options.output, found, () => renderTable(...withContainers([head, rows], containers)));
   noteMissingHistory(found);
   if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
 }

@@ -78,7 +78,7 @@ function warnOfFailingRegions({ regions }: PlacementDocument): void {
   for (const region of regions) {
     const health = countByHealth(listMachines([region], defaultEndpointRules));
     if (!isAllFailing(health)) continue;
-    const text = `no machine passes its checks in ${region.region}: ${health.failing} failing, ${health.silent} unreachable`;
+    const text = `no machine is healthy in ${region.region}: ${health.failing} failing, ${health.silent} unreachable`;
     note(`${pc.yellow("warning")} ${text}`);
   }
 }

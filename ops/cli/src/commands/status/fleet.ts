@@ -117,7 +117,7 @@ async function regionAppHealth({
   const whyUnchecked = emptied === undefined ? "its history is unavailable" : emptied.limitation;
   const unchecked = whyUnchecked === undefined ? [] : [{ region: facts.cluster, reason: whyUnchecked }];
   return {
-    hurt: { ...tallyOf(facts.cluster, byCause), isWhole },
+    hurt: { ...tallyOf(facts.cluster, byCause, hurt?.impaired), isWhole },
     mostlyFailing: summariseMostlyFailing([[facts.cluster, hurt?.impaired]]),
     emptied: { ...summariseEmptied(emptiedApps.sort(byUrgency)), isWhole: emptied?.isWhole ?? true, unchecked },
   };

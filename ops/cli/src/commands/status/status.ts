@@ -9,6 +9,7 @@ import {
   APPS,
   backlogText,
   type Finding,
+  findingsForPeople,
   flattenFindings,
   GLOBAL,
   judgeFleet,
@@ -44,14 +45,16 @@ export function addStatus(program: Command): void {
 
 async function status(options: StatusFlags): Promise<void> {
   const { statuses, unhealthyApps } = await gatherFleetStatus(await loadFleetForReading(options));
-  const rootCauses = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
+  const fleetFacts = { clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps };
+  const rootCauses = judgeFleet(fleetFacts);
   // Each root cause contains the findings for its effects. The text output shows only root causes. The exit status,
   // and `problems` and `warnings` in the JSON, also cover the effects.
   const causesAndEffects = flattenFindings(rootCauses);
   const clusters = statuses.map(({ figures }) => clusterJson(figures, rootCauses, causesAndEffects));
   print(options.output, clusters, () => {
-    const appFindings = rootCauses.filter(({ subject }) => subject === APPS);
-    const otherFindings = rootCauses.filter(({ subject }) => subject !== APPS);
+    const shown = findingsForPeople(fleetFacts);
+    const appFindings = shown.filter(({ subject }) => subject === APPS);
+    const otherFindings = shown.filter(({ subject }) => subject !== APPS);
     const render = (group: readonly Finding[]): string => group.map((it) => findingText(it, options)).join("");
     const healthy = rootCauses.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
     const footer = healthy + uncheckedRegionsText(statuses, unhealthyApps, causesAndEffects);

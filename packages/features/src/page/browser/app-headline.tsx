@@ -26,12 +26,18 @@ export function AppHeadline(props: {
   const { app, answer, appHealth, machines, fleet } = props;
   const { result, endpoints, missing, regions } = answer;
   const unhealthy =
-    appHealth?.regions.flatMap(({ region, cause }) => (cause === undefined ? [] : { region, cause })) ?? [];
+    appHealth?.regions.flatMap(({ region, cause, example }) =>
+      cause === undefined ? [] : { region, cause, example },
+    ) ?? [];
   const serving = regions.filter(
     (it) => it.class !== "standby" && !unhealthy.some(({ region }) => region === it.region),
   );
-  const mostlyFailing = appHealth?.regions.filter((it) => it.machines && isMostlyFailing(it.machines)) ?? [];
+  const mostlyFailing =
+    appHealth?.regions.filter(
+      (it) => it.machines && isMostlyFailing(it.machines) && it.example?.status !== "starting",
+    ) ?? [];
   const unavailable = machines.filter(({ tone }) => tone === "bad");
+  const starting = machines.filter(({ word }) => word === "starting");
   const doubted = endpoints?.filter(({ region, worker }) => isDoubted(fleet, region, worker)) ?? [];
   // A name in parentheses stands for regions that the agent cannot name, and that may not exist.
   const namedGaps = missing.map(({ region }) => region).filter((region) => !region.startsWith("("));
@@ -60,11 +66,12 @@ export function AppHeadline(props: {
   };
   return (
     <Headline tone={chooseTone()} title={chooseTitle()}>
-      {unhealthy.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
+      {unhealthy.map(({ region, cause, example }) => `In ${region}, ${causeText(cause, example)}. `)}
       {isLocal && `${app} is a local app, so proxies get only their own region's endpoints${countsByRegion(answer)}. `}
       {!isLocal && endpoints !== undefined && endpointsText(endpoints.length, isDown)}
       {doubted.length > 0 && `That includes ${count(doubted.length, "endpoint")} whose worker is unreachable. `}
-      {unavailable.length > 0 && unavailableText(unavailable.length)}
+      {machinesText(unavailable.length, "unavailable")}
+      {machinesText(starting.length, "starting")}
       {isNoneStarted && "None of its machines is started. "}
       {missing.length > 0 &&
         `The list may be incomplete${namedGaps.length > 0 ? ` for ${namedGaps.join(", ")}` : ""}. `}
@@ -101,6 +108,6 @@ function countsByRegion({ regions, endpoints }: PlacementAnswer): string {
   return `: ${names.map((name) => `${endpoints.filter(({ region }) => region === name).length} in ${name}`).join(", ")}`;
 }
 
-function unavailableText(machines: number): string {
-  return `${count(machines, "machine")} ${machines === 1 ? "is" : "are"} unavailable. `;
+function machinesText(machines: number, word: string): string {
+  return machines === 0 ? "" : `${count(machines, "machine")} ${machines === 1 ? "is" : "are"} ${word}. `;
 }

@@ -2,12 +2,20 @@
  * The History panel of the dashboard's app view. It charts and lists the changes to an app's machines over a chosen
  * period. With a slider, the user can also see which machines the app had at an earlier moment.
  */
-import { changeTextWithWeights, type HistoryChange, type HistoryEnd, type PastMachines } from "@patina/endpoints";
+import {
+  describeChange,
+  type HistoryChange,
+  type HistoryEnd,
+  type PastMachines,
+  statusInHistory,
+} from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { clock, count } from "../format.js";
 import { usePolled } from "./data.js";
+import { MachineName } from "./machine-name.js";
 import { Badge, Bars, Panel, Table } from "./parts.js";
+import { toneOfStatus } from "./tones.js";
 
 const SPANS = [
   ["10 min", 600],
@@ -17,7 +25,14 @@ const SPANS = [
 ] as const;
 const BARS = 120;
 
-const badge = (state: string): JSX.Element => <Badge tone={state === "started" ? "good" : "idle"} word={state} />;
+function StatusCell({ status, cause }: { status: string; cause?: string | undefined }): JSX.Element {
+  return (
+    <>
+      <Badge tone={toneOfStatus(status)} word={status} />
+      {cause !== undefined && <small class="cause">{cause}</small>}
+    </>
+  );
+}
 
 export function AppHistory({ app }: { app: string }): JSX.Element {
   const [[name, seconds], setSpan] = useState<(typeof SPANS)[number]>(SPANS[1]);
@@ -87,12 +102,12 @@ function MachinesAtMoment({ past }: { past: PastMachines | undefined }): JSX.Ele
       label="Machines at that time"
       head={["Machine", "State", "Region", "Worker", "Address"]}
       rows={past.machines}
-      cells={({ id, state, region, worker, address }) => [
-        id,
-        badge(state),
-        region,
-        worker,
-        <code class="reason">{address}</code>,
+      cells={(it) => [
+        <MachineName id={it.id} container={it.container} />,
+        <StatusCell status={statusInHistory(it)} cause={it.cause} />,
+        it.region,
+        it.worker,
+        <code class="reason">{it.address}</code>,
       ]}
     />
   );
@@ -102,15 +117,15 @@ function Changes({ changes }: { changes: readonly HistoryChange[] }): JSX.Elemen
   return (
     <Table
       label="Changes"
-      head={["Time", "Change", "Region", "Worker", "Machine", "Address"]}
+      head={["Time", "Change", "Machine", "Region", "Worker", "Address"]}
       rows={changes}
       first={5}
       cells={({ at, id, region, from, to }) => [
         clock(at),
-        badge(changeTextWithWeights({ from, to })),
+        <StatusCell {...describeChange({ from, to })} />,
+        <MachineName id={id} container={(to ?? from)?.container} />,
         region,
         transition(from?.worker, to?.worker),
-        id,
         <code class="reason">{transition(from?.address, to?.address)}</code>,
       ]}
     />

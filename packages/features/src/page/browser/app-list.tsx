@@ -80,11 +80,11 @@ function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["app
       <a data-row href={appPath(app)}>
         {app}
       </a>
-      {unhealthyFirst.slice(0, REGIONS_SHOWN).map(({ region, class: cls, cause }) =>
+      {unhealthyFirst.slice(0, REGIONS_SHOWN).map(({ region, class: cls, cause, example }) =>
         cause === undefined ? (
           <span class="chip">{cls === "serving" ? region : `${region} standby`}</span>
         ) : (
-          <s class="chip" title={causeText(cause)}>
+          <s class="chip" title={causeText(cause, example)}>
             {region}
           </s>
         ),

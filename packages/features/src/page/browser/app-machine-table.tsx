@@ -1,9 +1,10 @@
-/** The table that begins the dashboard's app view. It shows each machine's state, tags, share and failed check. */
+/** The table that begins the dashboard's app view. It shows each machine's state, tags, share and cause. */
 import { WEIGHTS } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { percent } from "../format.js";
 import type { Machine } from "./app-machines.js";
 import type { Shares } from "./app-shares.js";
+import { MachineName } from "./machine-name.js";
 import { workerPath } from "./navigation.js";
 import { Badge, Panel, Table } from "./parts.js";
 
@@ -23,7 +24,7 @@ export function MachineTable(props: {
       <Panel title="Machines" aside={caller === undefined ? "unhealthy first" : `shares for clients in ${caller}`}>
         <Table
           label="Machines"
-          head={["Machine", "State", "Worker", "Address", "Tags", "Share", "Failed check or reason"]}
+          head={["Machine", "State", "Worker", "Address", "Tags", "Share", "Cause"]}
           rows={machines}
           cells={(machine) => {
             const { id, region, worker, address, tags, weight, why, tone, word } = machine;
@@ -31,7 +32,7 @@ export function MachineTable(props: {
             const servesOthers = isLocal && caller !== undefined && region !== caller;
             const share = shares === undefined || servesOthers ? undefined : shareOf(machine, shares);
             return [
-              id,
+              <MachineName id={id} container={machine.container} />,
               <Badge tone={tone} word={word} />,
               <>
                 {worker && <a href={workerPath(region, worker)}>{worker}</a>}

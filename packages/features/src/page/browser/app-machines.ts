@@ -5,19 +5,19 @@
  */
 import type { PlacedRegion, Placement } from "@patina/client";
 import {
+  type ContainerLabel,
+  containerOf,
   defaultEndpointRules,
-  failedCheckOutput,
-  firstUnmetColumn,
-  isFailing,
   machineIdOf,
   readColumn,
   REASON_TEXTS,
   rowOutOfServiceReason,
   type RegionMachines,
+  statusOfRow,
   tagsOf,
   weightOf,
 } from "@patina/endpoints";
-import type { Tone } from "./tones.js";
+import { type Tone, toneOfStatus } from "./tones.js";
 
 export type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
 export type PlacementAnswer = Pick<Placement, "endpoints"> & {
@@ -32,6 +32,7 @@ export interface Machine {
   readonly region: string;
   readonly worker: string;
   readonly address: string;
+  readonly container: ContainerLabel | undefined;
   readonly tags: readonly string[];
   readonly weight: number;
   /** The badge's colour. An `idle` machine is not meant to run. A `bad` machine should get traffic, but cannot. */
@@ -57,25 +58,20 @@ export function machinesIn(placed: Region, rules = defaultEndpointRules): Machin
       region,
       worker: text(workerColumn),
       address: text(rules.addressColumn),
+      container: containerOf(row),
       tags: tagsOf(row),
       weight: weightOf(row),
     };
-    const unmetColumn = firstUnmetColumn(row, rules);
-    if (unmetColumn !== undefined) {
-      // A registrar marks a machine as stopped when its health check fails. Such a machine is `bad`. Any other machine
-      // that is not started is `idle`. `placed.out` has the region's reasons for keeping machines out of traffic.
-      const why = failedCheckOutput(identity.id, placed.out, row);
-      if (isFailing(why)) return { ...identity, tone: "bad", word: "failing", why };
-      return { ...identity, tone: "idle", word: text(unmetColumn) || `no ${unmetColumn}`, why };
-    }
+    const { status, cause } = statusOfRow(placed, row, rules);
+    if (status !== "healthy") return { ...identity, tone: toneOfStatus(status), word: status, why: cause };
     // Even a started machine may get no traffic, for example because its worker is down or drained.
     const reason = rowOutOfServiceReason(placed, row, rules);
     if (reason !== undefined)
       return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
-    // The badge normally shows the machine's state. A row without a state counts as started.
-    const word = text("state") || "started";
     // Unless the region itself has answered, the row shows only the machine's last known state.
     const isLive = source === "region";
-    return isLive ? { ...identity, tone: "good", word } : { ...identity, tone: "warn", word: `last seen ${word}` };
+    return isLive
+      ? { ...identity, tone: "good", word: status }
+      : { ...identity, tone: "warn", word: `last seen ${status}` };
   });
 }

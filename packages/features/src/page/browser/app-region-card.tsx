@@ -24,7 +24,7 @@ interface RegionCardProps {
 
 // A machine's state is given by its tone, the colour in which it is drawn.
 const isMeantToServe = ({ tone }: Machine): boolean => tone !== "idle";
-const isHealthy = ({ tone }: Machine): boolean => tone !== "bad";
+const isHealthy = ({ tone, word }: Machine): boolean => tone !== "bad" && word !== "starting";
 
 export function RegionCard({ of: appInRegion, fleet, place: health }: RegionCardProps): JSX.Element {
   const { region, source, ageMs, instances, leftOut = 0 } = appInRegion;
@@ -48,7 +48,7 @@ export function RegionCard({ of: appInRegion, fleet, place: health }: RegionCard
         kind="facts"
         facts={[
           ["Healthy machines", isLive ? healthyShare : "unknown"],
-          classFact(appInRegion, fleet),
+          classFact(appInRegion, fleet, health),
           ["Data from", `${SOURCES[source]}, ${ago(ageMs)}`],
         ]}
       />
@@ -79,8 +79,10 @@ function statusIn(
  * Shows whether the global index of apps lists the region as `serving` the app or as `standby` (the app's "class"), and
  * when the index last heard from the region. A standalone fleet has no index servers, so a worker serves this page.
  */
-function classFact(appInRegion: Region, fleet: FleetOverview): Fact {
-  if (serverOf(fleet) === "worker") return ["Class", appInRegion.class ?? "unknown"];
+function classFact(appInRegion: Region, fleet: FleetOverview, health: AppPlace | undefined): Fact {
+  // `standby` would suggest that an app which is down was stopped on purpose.
+  const word = health?.cause !== undefined && appInRegion.class === "standby" ? "not serving" : appInRegion.class;
+  if (serverOf(fleet) === "worker") return ["Class", word ?? "unknown"];
   const heartbeatAgeMs = fleet.regions.find(({ region }) => region === appInRegion.region)?.heardAgeMs;
-  return ["Global index", `${appInRegion.class ?? "not listed yet"}, ${ago(heartbeatAgeMs)}`];
+  return ["Global index", `${word ?? "not listed yet"}, ${ago(heartbeatAgeMs)}`];
 }

@@ -3,7 +3,7 @@
  * comes from the same findings as `patina status`. Below that are the key figures, the list of apps, a card for each
  * region, and a map if there are several regions.
  */
-import { factsOfFleet, judgeFleet, uncheckedText } from "@patina/health";
+import { factsOfFleet, findingsForPeople, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
 import type { FleetOverview, RegionOverview } from "../../overview-documents.js";
 import { count, number } from "../format.js";
@@ -71,7 +71,7 @@ function FleetHeadline(props: {
       </Headline>
     );
   }
-  const findings = judgeFleet(factsOfFleet(fleet));
+  const findings = findingsForPeople(factsOfFleet(fleet));
   if (findings.length > 0) return <Verdict findings={findings} />;
   const areAllHealthy = healthyRegions > 0 && healthyRegions === fleet.regions.length;
   if (!areAllHealthy) return <Headline tone="idle" title="Waiting for the regions" />;

@@ -2,6 +2,7 @@
  * Maps the states of regions, workers and apps to the colours ("tones") and labels that the dashboard shows. Severities
  * come from `@patina/health`, so the dashboard agrees with `patina status` about how serious each state is.
  */
+import type { Status } from "@patina/endpoints";
 import { type AppState, factsOfRegion, type Finding, judgeFleet, severityOf, type Severity } from "@patina/health";
 import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../../overview-documents.js";
 
@@ -17,6 +18,18 @@ export const APP_TONES: Readonly<Record<AppState, Tone>> = {
   healthy: "good",
   standby: "idle",
 };
+
+const STATUS_TONES: Readonly<Record<Status, Tone>> = {
+  starting: "warn",
+  healthy: "good",
+  failing: "bad",
+  stopped: "idle",
+};
+
+/** Any other word, such as a state that a user has invented, is `idle`. */
+export function toneOfStatus(word: string): Tone {
+  return Object.hasOwn(STATUS_TONES, word) ? STATUS_TONES[word as Status] : "idle";
+}
 
 /** The badge for each worker state. The keys are ordered worst first, and views sort by that order. */
 export const WORKER_STATES: Readonly<Record<WorkerState, { tone: Tone; word: string }>> = {
@@ -42,9 +55,12 @@ export function regionFindings(region: RegionOverview): Finding[] {
   return judgeFleet({ clusters: [factsOfRegion(region)] });
 }
 
-/** Returns a region's badge, based on its worst finding. A region is shown as healthy only once it has responded. */
+/**
+ * Returns a region's badge, based on its worst finding. A region is shown as healthy only once it has responded. Failing
+ * apps do not count, because they are no fault of their region.
+ */
 export function regionStatusOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
-  const [worst] = regionFindings(region);
+  const worst = regionFindings(region).find(({ name }) => name !== "failing-apps");
   if (worst !== undefined) return { tone: TONES[worst.severity], word: labelOf(worst) };
   return region.report === null ? { tone: "idle", word: "checking" } : { tone: "good", word: "healthy" };
 }

@@ -8,9 +8,10 @@ import type { JSX } from "preact";
 import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.js";
 import { count, duration, number } from "../format.js";
 import { usePolled } from "./data.js";
+import { MachineName } from "./machine-name.js";
 import { appPath, workerPath } from "./navigation.js";
 import { Badge, Facts, Headline, Panel, Share, Table, Waiting } from "./parts.js";
-import { type Tone, TONE_ORDER, WORKER_STATES } from "./tones.js";
+import { type Tone, TONE_ORDER, toneOfStatus, WORKER_STATES } from "./tones.js";
 import { Verdict } from "./verdict.js";
 
 const EVERY_MS = 2000;
@@ -36,7 +37,7 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
   const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absentHosts, workerFacts] }] }).filter(
     ({ name }) => !REGION_WIDE.includes(name),
   );
-  const failing = machines.filter(({ standing }) => standing === "failed-check");
+  const failing = machines.filter(({ standing, status }) => standing === "failed-check" && status !== "starting");
   const passing = machines.filter(({ standing }) => standing === "passing").length;
   const expected = machines.filter(({ standing }) => standing !== "idle").length;
   return (
@@ -85,7 +86,7 @@ function FailingHeadline({ worker, failing }: { worker: string; failing: WorkerR
   const apps = [...new Set(failing.map(({ app }) => app))];
   return (
     <Headline tone="warn" title={`${worker} has ${count(failing.length, "failing machine")}`}>
-      Health checks are failing for {abbreviatedList(apps.slice(0, APPS_NAMED_MAX), apps.length)}.
+      That affects {abbreviatedList(apps.slice(0, APPS_NAMED_MAX), apps.length)}.
     </Headline>
   );
 }
@@ -94,26 +95,30 @@ function durationOf(host: WorkerReport["hosts"][number] | undefined): string {
   return host === undefined || host.forMs === null ? "unknown" : duration(host.forMs);
 }
 
+/** An agent of 0.6.0 sends no `status`. */
+function badgeOf({ standing, status }: WorkerReport["machines"][number]): { tone: Tone; word: string } {
+  const usual = { passing: "healthy", idle: "stopped", "failed-check": "failing" }[standing];
+  if (usual === undefined) return { tone: "bad", word: causeText(standing) };
+  return { tone: toneOfStatus(status ?? usual), word: status ?? usual };
+}
+
 function Machines({ machines, leftOut }: Pick<WorkerReport, "machines" | "leftOut">): JSX.Element {
-  const toneOf = (health: string): Tone => {
-    if (health === "passing") return "good";
-    return health === "idle" ? "idle" : "bad";
-  };
-  const rank = ({ standing }: WorkerReport["machines"][number]): number => TONE_ORDER.indexOf(toneOf(standing));
+  const rank = (machine: WorkerReport["machines"][number]): number => TONE_ORDER.indexOf(badgeOf(machine).tone);
   return (
     <Panel title="Machines" aside={`${count(machines.length + leftOut, "machine")}, unhealthy first`}>
       <Table
         label="Machines"
         head={["App", "Machine", "Address", "State"]}
         rows={machines.toSorted((a, b) => rank(a) - rank(b) || a.app.localeCompare(b.app))}
-        cells={({ id, app, address, standing }) => [
-          <a data-row href={appPath(app)}>
-            {app}
+        cells={(it) => [
+          <a data-row href={appPath(it.app)}>
+            {it.app}
           </a>,
-          id,
-          <code>{address}</code>,
+          <MachineName id={it.id} container={it.container} />,
+          <code>{it.address}</code>,
           <span class="reason">
-            <Badge tone={toneOf(standing)} word={standing === "idle" ? "not started" : causeText(standing)} />
+            <Badge {...badgeOf(it)} />
+            {it.cause !== undefined && <small class="cause">{it.cause}</small>}
           </span>,
         ]}
       />

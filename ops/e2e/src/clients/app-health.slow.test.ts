@@ -98,15 +98,16 @@ test("any number of failing machines is counted, and an app whose checks all fai
   await fleet.skip({ seconds: 20 });
   await expect.poll(async () => worker.metric("patina_failing_apps"), SOON).toBe(1);
   const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
+  // The machines count as failing from the start, but are called so only after a minute.
   await expect
-    .poll(status, SOON)
-    .toContain("iad: every machine of these apps is failing its health checks in this region: web (failing on iad-1)");
-  expect(await status()).toContain("1 app is down: web (in iad, health checks are failing)");
+    .poll(async () => (await fleet.patina("status", "-o", "json")).stdout, SOON)
+    .toMatch(/iad: no machine of these apps is healthy in this region: web \((starting|failing) on iad-1/);
+  expect(await status()).toMatch(/1 app is down: web \(in iad, iad-1\/file\/web-\d+ is (starting|failing): /);
   await expect
     .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)
     .toMatchObject({
       status: 0,
-      stderr: expect.stringContaining(`no machine passes its checks in iad: ${MACHINES} failing`),
+      stderr: expect.stringContaining(`no machine is healthy in iad: ${MACHINES} failing`),
     });
 
   await put("check/pass/service:web-0");
@@ -116,7 +117,7 @@ test("any number of failing machines is counted, and an app whose checks all fai
   expect(await worker.metric("patina_failing_apps")).toBe(0);
   expect(await worker.metric("patina_mostly_failing_apps")).toBe(1);
   const counts = `1 of ${MACHINES - 2} healthy in iad`;
-  await expect.poll(status, SOON).toContain(`web (${counts}, failing on iad-1)`);
+  await expect.poll(status, SOON).toMatch(new RegExp(`web \\(${counts}, (starting|failing) on iad-1`));
   expect(await outputOf(fleet.patina("apps", "list"))).toContain(counts);
   const explained = async (): Promise<string> => outputOf(fleet.patina("apps", "explain", "web", "--near", "iad"));
   await expect.poll(explained, SOON).toContain(`1 of ${MACHINES - 2}`);

@@ -67,7 +67,8 @@ function registerAt(host: Host, flags: readonly string[], env: object = {}): Ser
 }
 
 async function expectRows(...rows: readonly string[]): Promise<void> {
-  const sql = `SELECT trim(replace(id, 'iad-1/consul/', '') || ' ' || state || ' ' || address || ' ' || tags || ' ' || meta)
+  const sql = `SELECT trim(replace(id, 'iad-1/consul/', '') || ' ' || state || ' ' || address || ' ' || tags || ' ' ||
+    CASE WHEN meta = '' THEN '' ELSE replace(json_remove(meta, '$.patina_status'), '{}', '') END)
     FROM machines ORDER BY id DESC`;
   await expect.poll(async () => (await worker.client.query(sql)).rows.flat(), SOON).toEqual(rows);
 }

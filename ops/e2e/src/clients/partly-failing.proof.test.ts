@@ -9,7 +9,7 @@ import { freePorts } from "@patina/security/testing";
 import { type Fleet, outputOf, PATINA, startBrowser, startProgram, withoutTls } from "@patina/testkit";
 import axe from "axe-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 import { SOON } from "../testing/workers.js";
 
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
@@ -20,7 +20,7 @@ let fleet: Fleet;
 let registrar: ReturnType<typeof startProgram>;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 1 }, { "api.anonymous": "read" }, { initFlags: ["--standalone"] });
+  fleet = await startQuietFleet({ iad: 1 }, { ...SCHEDULED, "api.anonymous": "read" }, { initFlags: ["--standalone"] });
   const check = { http: `http://127.0.0.1:${await freePorts(1)}/health`, interval: "1s" };
   const services = [
     { id: "shop-1", name: "shop", port: 9001, tags: ["v1"], check },
@@ -45,9 +45,12 @@ test("the list has the counts, and `status` has a note that fails no script", as
   await expect
     .poll(async () => (await fleet.patina("apps", "list")).stdout, SOON)
     .toMatch(/\nshop +iad +1 of 3 healthy in iad\nblog +iad +healthy\n/);
-  const screen = await outputOf(fleet.patina("status"));
-  expect(screen).toMatch(/^note .*: shop \(1 of 3 healthy in iad, failing on iad-1\)/);
-  expect(screen).not.toContain("The fleet is healthy");
+  const screen = async (): Promise<string> => outputOf(fleet.patina("status"));
+  expect(await screen()).toMatch(/^note .*: shop \(1 of 3 healthy in iad, starting on iad-1\)/);
+  await expect
+    .poll(screen, { interval: 2000, timeout: 90_000 })
+    .toMatch(/^note .*: shop \(1 of 3 healthy in iad, failing on iad-1; iad-1\/file\/shop-1: check \S+ fails\)/);
+  expect(await screen()).not.toContain("The fleet is healthy");
   const strict = await fleet.patina("status", "--fail-on", "note", "-o", "json");
   expect(strict.status).toBe(7);
   expect(JSON.parse(strict.stdout)).toMatchObject([{}, { warnings: [], findings: [{ name: "mostly-failing-apps" }] }]);
@@ -56,7 +59,7 @@ test("the list has the counts, and `status` has a note that fails no script", as
   expect(metrics).toMatch(/^patina_mostly_failing_apps\S* 1$/m);
   expect(metrics).toMatch(/^patina_conditions\{finding="mostly-failing-apps".* 1$/m);
   expect(metrics).not.toMatch(/^patina_findings.*mostly-failing/m);
-});
+}, 180_000);
 
 test("the dashboard has the apps and their machines on its first screen", needs("chromium"), async () => {
   const browser = await startBrowser();

@@ -57,7 +57,7 @@ test("the apps commands, the timeline and verify work through the workers", asyn
     apps: [{ app: "blog", regions }],
     next: "blog",
   });
-  expect(await outputOf(fleet.patina("apps", "history", "blog"))).toMatch(/started +iad-3/);
+  expect(await outputOf(fleet.patina("apps", "history", "blog"))).toMatch(/healthy +iad-3/);
   expect(await jsonOf(fleet.patina("apps", "explain", "web", "-o", "json"))).toMatchObject({
     verdict: { result: "found", complete: true },
     regions: [{ says: { machines: 3 } }],

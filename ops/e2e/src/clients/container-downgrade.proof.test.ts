@@ -43,8 +43,9 @@ test("a crash outlasts an upgrade and a downgrade, and a replaced container stay
     return podman.run("run", ...usual, ...own, "localhost/tiny", "/busybox", "sh", "-c", SERVER);
   };
   const crash = async (name: string): Promise<string> => podman.run("kill", "--signal=USR1", name);
-  const expectRows = async (...rows: readonly string[]): Promise<void> =>
-    expect.poll(async () => (await client.query(ROWS)).rows.flat(), SOON).toEqual(rows);
+  const expectRows = async (...rows: readonly string[]): Promise<void> => {
+    await expect.poll(async () => (await client.query(ROWS)).rows.flat(), SOON).toEqual(rows);
+  };
 
   await switchTo(released);
   for (const app of ["blog", "shop"]) await run(app, app);

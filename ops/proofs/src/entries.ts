@@ -20,6 +20,7 @@ const MINUTES_MAX: Readonly<Record<Tier, number>> = { quick: 10, slow: 20, proof
  * `thisPartOf` selects the part.
  */
 export const LONG_PROOFS: Readonly<Record<string, { readonly minutes?: number; readonly parts?: number }>> = {
+  "ops/e2e/src/clients/container-life.network.proof.test.ts": { parts: 6 },
   "ops/e2e/src/scale/an-hour.proof.test.ts": { minutes: 60 },
   "ops/e2e/src/scale/large-region.proof.test.ts": { parts: 2, minutes: 10 },
   "ops/scenarios/src/rollback/rollback.proof.test.ts": { parts: 10 },

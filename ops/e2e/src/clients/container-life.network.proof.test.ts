@@ -1,157 +1,157 @@
 /**
- * Takes real containers through their lives, under Podman and under Docker. After each step, real requests, the lookups,
- * `status`, the alert rules and the dashboard must agree.
+ * Takes real containers through their lives, under the Docker and the Podman of Debian 12, Debian 13 and Debian's next
+ * release. After each step, real requests, the lookups, `status`, the alert rules and the dashboard must agree. They
+ * must do so again after a restart of the registrar.
  */
-import { join } from "node:path";
-import { needsAll } from "@patina/base/testing";
-import {
-  needsDocker,
-  needsPodman,
-  needsRealNetwork,
-  PATINA,
-  startBrowser,
-  startDocker,
-  startPodman,
-  startProgram,
-  until,
-} from "@patina/testkit";
-import type { Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ContainerSite, SITE_NEEDS } from "../testing/container-site.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { needs, needsAll, skipEvenInCi, thisPartOf } from "@patina/base/testing";
+import { needsSystemdHosts, PACKAGED_ENGINES, seconds, succeeds, until } from "@patina/testkit";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { ContainerSite } from "../testing/container-site.js";
+import { onlyDocker, onlyPodman, type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.js";
+import { expectAgreement, type Finding, SOON } from "../testing/shop-views.js";
 
-const SOON = { timeout: 45_000, interval: 500 };
-const PICTURES = process.env["PATINA_SCREENSHOTS"];
-const OUT_OF_MEMORY = /ran out of memory/;
-const CRASHED = /the container exited with status 3/;
+const NEEDS = needsAll(needsSystemdHosts(), needs("promtool", "chromium"));
+const LONG = { timeout: 600_000 };
+/** The registrar judges an exit or a start again after ten seconds. */
+const LASTS_MS = 13_000;
 let site: ContainerSite;
-let page: Page;
-let appUrl: string;
 
-/** `serving` lists the containers that should get traffic. With a `reason`, exactly one other should be failing. */
-type Step = readonly [name: string, act: () => unknown, serving: readonly string[], reason?: RegExp];
-
-const STEPS: readonly Step[] = [
-  ["a first container", async () => site.start("v1", "serve"), ["v1"]],
-  ["a slow start", async () => site.start("v2", "", "--label=patina.check=tcp every=500ms"), ["v1"], /ECONNREFUSED/],
-  ["the end of the slow start", () => site.order("v2", "serve"), ["v1", "v2"]],
-  ["a failing check", () => site.setPage("v1", false), ["v2"], /404/],
-  ["a recovery", () => site.setPage("v1", true), ["v1", "v2"]],
-  ["a pause", async () => site.engine.run("pause", "v2"), ["v1"]],
-  ["the end of the pause", async () => site.engine.run("unpause", "v2"), ["v1", "v2"]],
-  ["a crash", () => site.order("v2", "exit 3"), ["v1"], CRASHED],
-  ["a restart of the registrar, which finds a leftover container", restartWithLeftover, ["v1"], CRASHED],
-  // The check is so rare that only the restart itself can take the traffic away in the next step.
-  [
-    "a replacement",
-    async () => site.start("v3", "serve", "--restart=always", "--label=patina.check=http:/ every=1h"),
-    ["v1", "v3"],
-  ],
-  ["a restart with a slow start", () => site.order("v3", ": > /own/order; exit 3"), ["v1"], /ECONNREFUSED/],
-  [
-    "a crash loop",
-    () => site.order("v3", "/busybox sleep 2; exit 3"),
-    ["v1"],
-    /keeps restarting: it exited with status 3/,
-  ],
-  ["the end of the crash loop", () => site.order("v3", "serve"), ["v1", "v3"]],
-  ["a requested stop", async () => site.engine.run("stop", "v3"), ["v1"]],
-  ["a finished job", async () => serveAndThen("job", "exit 0"), ["v1"]],
-  [
-    "a memory kill",
-    async () => serveAndThen("big", "exec /busybox tail /dev/zero", "--memory=32m", "--memory-swap=32m"),
-    ["v1"],
-    OUT_OF_MEMORY,
-  ],
-  ["a rolling deploy's new container", async () => site.start("v4", "serve"), ["v1", "v4"]],
-  ["the stop of the old container", async () => site.engine.run("stop", "v1"), ["v4"]],
-  ["a crash of the last container", () => site.order("v4", "exit 3"), [], CRASHED],
-];
-
-async function restartWithLeftover(): Promise<void> {
-  await site.registrar.kill();
-  await site.start("leftover", "exit 1");
-  await site.engine.run("wait", "leftover");
-  site.registrar.launch();
-  await expect.poll(async () => (await site.host.client.query("SELECT id FROM machines")).rows, SOON).toHaveLength(3);
+async function play({ name: situation, steps }: Situation): Promise<void> {
+  for (const [name, act, outcome] of steps) {
+    const actedAtMs = performance.now();
+    await act(site);
+    await expectAgreement(site.views, name, outcome);
+    if (outcome.mustLast === true) await expectToLast(name, outcome, actedAtMs + LASTS_MS);
+    await site.views.takePicture(`${site.engine.program} ${site.version}, ${situation}, ${name}`);
+    await site.restartRegistrar();
+    await expectAgreement(site.views, `${name}, and the registrar's restart`, outcome);
+  }
 }
 
-async function serveAndThen(name: string, order: string, ...flags: readonly string[]): Promise<void> {
-  await site.start(name, "serve", ...flags);
-  await expect.poll(async () => (await site.lookups()).api, SOON).toContain(name);
-  site.order(name, order);
-  await site.engine.run("wait", name);
+async function expectToLast(step: string, outcome: Outcome, untilMs: number): Promise<void> {
+  const look = async (): Promise<unknown> => [await site.views.lookups(), await site.views.verdict()];
+  const first = await look();
+  while (performance.now() < untilMs) expect(await look(), `${step}, a little later`).toEqual(first);
+  await expectAgreement(site.views, `${step}, a little later`, outcome);
 }
 
-async function expectAgreement(serving: readonly string[], reason: RegExp | undefined): Promise<void> {
-  await expect.poll(async () => site.lookups(), SOON).toEqual({ api: serving, dns: serving, consul: serving });
-  await expect.poll(async () => site.answering(), SOON).toEqual(serving);
-
-  await page.goto(appUrl);
-  const table = page.locator('[aria-label="Machines"]');
-  await expect.poll(async () => table.innerText(), SOON).toMatch(reason ?? /iad-1/);
-  await expect.poll(async () => table.locator(".badge.bad").allInnerTexts(), SOON).toEqual(reason ? ["failing"] : []);
-
-  const isDown = serving.length === 0;
-  const alerts = [...(reason ? ["PatinaAppMostlyFails"] : []), ...(isDown ? ["PatinaAppDown", "PatinaAppFails"] : [])];
-  await expect.poll(async () => site.alertMismatch(alerts), SOON).toBe("");
-
-  if (reason === undefined) await expect.poll(status, SOON).toContain("The fleet is healthy");
-  else await expect.poll(status, SOON).toMatch(isDown ? /down.*shop/ : /shop \(1 of 2 healthy/);
+/** Runs `status` again and again during the work, and returns the warnings that it has shown. */
+async function warningsDuring(work: () => Promise<void>): Promise<Finding[]> {
+  const warnings = new Map<string, Finding>();
+  const state = { isOver: false };
+  const watch = async (): Promise<void> => {
+    while (!state.isOver)
+      for (const finding of (await site.views.findings()) ?? [])
+        if (finding.severity !== "note") warnings.set(finding.text, finding);
+  };
+  await Promise.all([watch(), work().finally(() => (state.isOver = true))]);
+  return [...warnings.values()];
 }
 
-async function status(): Promise<string> {
-  const { stdout } = await site.fleet.patina("status");
-  return stdout.replaceAll(/\s+/g, " ");
+async function expectSituation(situation: Situation): Promise<void> {
+  if (situation.isOrdinary === true) expect(await warningsDuring(async () => play(situation))).toEqual([]);
+  else await play(situation);
 }
 
-for (const [engineName, needsEngine, startEngine] of [
-  ["Podman", needsPodman(), startPodman],
-  ["Docker", needsDocker(), startDocker],
-] as const) {
-  describe(`under ${engineName}`, needsAll(SITE_NEEDS, needsRealNetwork("chromium"), needsEngine), () => {
-    const stops: (() => Promise<unknown>)[] = [];
+/** Each fresh container passes its check, and gets traffic, before it crashes. */
+async function expectFlappingToShow(): Promise<void> {
+  await site.installQuadlet("v1", "serve", "always");
+  await site.host.run("systemctl start v1");
+  await site.untilListed("v1");
+  site.order("v1", "serve; /busybox sleep 4; exit 3");
+  await expect.poll(async () => site.views.verdict(), SOON).not.toBe("healthy");
+  const restarts = async (): Promise<number> => Number(await site.host.run("systemctl show --value -p NRestarts v1"));
+  const verdicts = new Set<string>();
+  for (const count of [3, 5]) {
+    const hasRestarted = async (): Promise<boolean> => {
+      verdicts.add(await site.views.verdict());
+      return (await restarts()) >= count;
+    };
+    await until(`the unit has restarted ${count} times`, hasRestarted, SOON.timeout);
+    await site.restartRegistrar();
+    await site.untilListed("v1");
+  }
+  expect(["down", "mostly failing"]).toEqual(expect.arrayContaining([...verdicts]));
+  site.order("v1", "serve");
+  await expectAgreement(site.views, "the end of the loop", { serving: ["v1"] });
+}
 
+async function expectAddressToFollow(): Promise<void> {
+  await site.reset("--internal");
+  await site.cli("network create --subnet 10.90.0.0/24 back");
+  await site.run("v1", "serve", { flags: "--network=back --ip=10.90.0.10 --label=patina.port=80" });
+  const hosts = async (): Promise<string[]> => (await site.views.endpoints()).map(({ host }) => host);
+  await expect.poll(hosts, SOON).toEqual(["10.90.0.10"]);
+  await site.cli("network disconnect back v1");
+  await site.cli("network connect --ip=10.90.0.11 back v1");
+  const tookMs = await until("the new address", async () => String(await hosts()) === "10.90.0.11", SOON.timeout);
+  console.log(`${site.engine.program} ${site.version}: a new address was listed after ${seconds(tookMs)}`);
+}
+
+/** Prints how long a container with the default check interval is out of traffic. */
+async function expectTrafficAfterRestart(): Promise<void> {
+  await site.run("v1", "serve", { flags: "--restart=unless-stopped", check: "http:/" });
+  for (let round = 0; round < 3; round++) {
+    await site.untilListed("v1");
+    await site.host.run("systemctl reset-failed && systemctl stop docker.socket docker");
+    await expect.poll(async () => site.views.endpoints(), SOON).toEqual([]);
+    const [answersMs, listedMs] = await Promise.all([
+      until("v1 answers", async () => (await site.views.answering()).length > 0, SOON.timeout),
+      until("v1 is listed", async () => (await site.views.endpoints()).length > 0, SOON.timeout),
+      site.host.run("systemctl start docker"),
+    ]);
+    console.log(`docker ${site.version}: answers after ${seconds(answersMs)}, listed after ${seconds(listedMs)}`);
+  }
+}
+
+/** The registrar stops before the engine, so it misses the stop requests. The manual asks for status 143. */
+async function expectQuietReboot(): Promise<void> {
+  await site.run("v1", "serve", { flags: "--restart=always", stopStatus: 143 });
+  await site.run("v2", "serve", { stopStatus: 143 });
+  if (site.isDocker) await site.run("v3", "serve", { flags: "--restart=unless-stopped" });
+  else await site.installQuadlet("v3", "serve", "always").then(async () => site.host.run("systemctl start v3"));
+  await expectAgreement(site.views, "before the reboot", { serving: ["v1", "v2", "v3"] });
+  const warnings = await warningsDuring(async () => {
+    await site.host.reboot();
+    await until("the agent answers", async () => succeeds(site.views.lookups()), SOON.timeout);
+    await expectAgreement(site.views, "after the reboot", { serving: ["v1", "v3"] });
+    await expectToLast("after the reboot", { serving: ["v1", "v3"] }, performance.now() + LASTS_MS);
+  });
+  expect(warnings.filter(({ name }) => name.endsWith("-apps"))).toEqual([]);
+}
+
+async function expectClashToShow(): Promise<void> {
+  const row = `'elsewhere', 'db', 'started', '{\\"patina_compose_project\\":\\"blog\\"}'`;
+  const exec = "patina exec --addr unix:/var/lib/patina/iad/api.sock";
+  await site.host.run(`${exec} "INSERT INTO machines (id, app, state, meta) VALUES (${row})"`);
+  await site.run("db", "serve", {
+    app: "--label=com.docker.compose.service=db --label=com.docker.compose.project=shop",
+  });
+  await expect.poll(async () => site.views.verdict(), SOON).toContain("projects blog, shop share the app db");
+}
+
+for (const engine of thisPartOf(PACKAGED_ENGINES)) {
+  describe(`${engine.program} of ${engine.software.suite}`, NEEDS, () => {
     beforeAll(async () => {
-      const settings = { "consul.anonymous": "read", checkpoint: undefined };
-      const fleet = await startQuietFleet({ iad: 1 }, settings, { network: "real", initFlags: ["--standalone"] });
-      stops.push(async () => fleet.stop());
-      const engine = await startEngine(["nsenter", `--net=${fleet.host("iad-1").dir}/host.net`]);
-      site = new ContainerSite(fleet, engine, engineName === "Docker");
-      const ui = startProgram(process.execPath, [PATINA, "ui"], fleet.env);
-      const browser = await startBrowser();
-      stops.push(engine.stop, ui.stop, async () => browser.close());
-      await until(ui.output, async () => ui.output().includes("?key="), SOON.timeout);
-      const login = new URL(/http\S+\?key=\S+/.exec(ui.output())?.[0] ?? "");
-      page = await browser.newPage();
-      await page.goto(login.href);
-      appUrl = `${login.origin}/ui/apps/shop`;
+      site = await ContainerSite.start(engine);
+      console.log(`${engine.software.suite} has ${engine.program} ${site.version}`);
+      return site.stop;
     });
-    afterAll(async () => {
-      for (const stop of stops.toReversed()) await stop();
+    beforeEach(async ({ onTestFailed }) => {
+      const sinceMs = Date.now();
+      onTestFailed(async () => console.log(await site.evidence(sinceMs)));
+      await site.reset();
+      await expectAgreement(site.views, "the beginning", { serving: [] });
     });
 
-    test.for(STEPS)("%s", async ([name, act, serving, reason]) => {
-      await act();
-      // Podman 4.3 may not set `OOMKilled`. The exit then looks like that of `podman kill`, which is no failure.
-      const isUntold =
-        reason === OUT_OF_MEMORY &&
-        engineName === "Podman" &&
-        (await site.engine.run("inspect", "--format={{.State.OOMKilled}}", "big")).trim() === "false";
-      await expectAgreement(serving, isUntold ? undefined : reason);
-      if (PICTURES !== undefined) await page.screenshot({ path: join(PICTURES, `${engineName}, ${name}.png`) });
-    });
-
-    test("a Compose service whose name another project uses in the region", async () => {
-      const sql = "INSERT INTO machines (id, app, state, meta) VALUES ('elsewhere', 'db', 'started', ?)";
-      await site.host.client.transact([[sql, ['{"patina_compose_project":"blog"}']]]);
-      await site.startWithoutApp(
-        "db",
-        "serve",
-        "--label=com.docker.compose.service=db",
-        "--label=com.docker.compose.project=shop",
-      );
-      await expect.poll(status, SOON).toContain("the Compose projects blog, shop share the app db");
-    });
+    for (const situation of SITUATIONS) {
+      const options = { ...LONG, ...skipEvenInCi(situation.whyNot?.(engine)) };
+      test(situation.name, options, async () => expectSituation(situation));
+    }
+    test("a Quadlet that serves between its crashes", skipEvenInCi(onlyPodman(engine)), expectFlappingToShow);
+    test("traffic returns after Docker's restart", skipEvenInCi(onlyDocker(engine)), expectTrafficAfterRestart);
+    test("a container that changes its address", expectAddressToFollow);
+    test("a drained reboot", LONG, expectQuietReboot);
+    test("a Compose service whose name another project uses in the region", expectClashToShow);
   });
 }

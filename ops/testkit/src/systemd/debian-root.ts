@@ -13,8 +13,8 @@ export function hasDebianRoot(): boolean {
 }
 
 export interface Software {
-  /** Debian 12, which is the default, or Debian 13. */
-  readonly suite?: "bookworm" | "trixie";
+  /** Debian 12, which is the default, Debian 13, or the next release as it was on the day of the download. */
+  readonly suite?: "bookworm" | "trixie" | "testing";
   /** Further Debian packages that are installed. */
   readonly packages?: readonly string[];
   /** Packages that are only downloaded, so that `apt-get install` works on a host without a way out. */

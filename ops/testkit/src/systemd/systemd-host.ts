@@ -24,7 +24,7 @@ const PATH = "/usr/local/bin:/usr/sbin:/usr/bin";
 export interface Site {
   /** The Debian system, which no host changes. */
   readonly base: string;
-  /** The system whose `systemd-nspawn` boots the hosts. That of Debian 13 may need a newer glibc than this computer has. */
+  /** The system whose `systemd-nspawn` boots the hosts. That of a later Debian may need a newer glibc than this computer has. */
   readonly launcher: string;
   /** Has a directory for each host. */
   readonly dir: string;
@@ -111,6 +111,8 @@ export class SystemdHost {
     const init = this.#init();
     expectThat(init !== undefined, `${this.name} is not running`);
     const enter = ["--target", init, "--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd"];
+    // Podman's command creates cgroups itself, so it must see the same paths as the host's systemd.
+    if (this.#site.runsContainers) enter.push("--cgroup");
     const login = ["setpriv", "--reuid", user, "--regid", user, "--init-groups", "--reset-env"];
     const variables = Object.entries({ PATH, NO_COLOR: "1", ...env }).map(([key, value]) => `${key}=${value}`);
     const shell = ["env", ...variables, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];

@@ -45,7 +45,7 @@ export class SystemdHosts {
     }: Software & Partial<Pick<Site, "isBare" | "runsContainers">> = {},
   ): Promise<SystemdHosts> {
     const base = await debianRoot(software);
-    const launcher = software.suite === "trixie" ? await debianRoot({}) : base;
+    const launcher = (software.suite ?? "bookworm") === "bookworm" ? base : await debianRoot({});
     const hold = ["sh", "-c", HOLD_BRIDGE] as const;
     const [program, ...args] = isInSandbox() ? hold : sandboxed(...hold);
     const holder = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });

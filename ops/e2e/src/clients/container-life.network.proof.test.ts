@@ -8,7 +8,7 @@ import { needsSystemdHosts, PACKAGED_ENGINES, seconds, succeeds, until } from "@
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { ContainerSite } from "../testing/container-site.js";
 import { onlyDocker, onlyPodman, type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.js";
-import { expectAgreement, type Finding, SOON } from "../testing/shop-views.js";
+import { expectAgreement, expectOnDashboard, type Finding, SOON } from "../testing/shop-views.js";
 
 const NEEDS = needsAll(needsSystemdHosts(), needs("promtool", "chromium"));
 const LONG = { timeout: 600_000 };
@@ -16,12 +16,13 @@ const LONG = { timeout: 600_000 };
 const LASTS_MS = 13_000;
 let site: ContainerSite;
 
-async function play({ name: situation, steps }: Situation): Promise<void> {
+async function play(situation: string, steps: Situation["steps"]): Promise<void> {
   for (const [name, act, outcome] of steps) {
     const actedAtMs = performance.now();
     await act(site);
     await expectAgreement(site.views, name, outcome);
     if (outcome.mustLast === true) await expectToLast(name, outcome, actedAtMs + LASTS_MS);
+    await expectOnDashboard(site.views, name, outcome);
     await site.views.takePicture(`${site.engine.program} ${site.version}, ${situation}, ${name}`);
     await site.restartRegistrar();
     await expectAgreement(site.views, `${name}, and the registrar's restart`, outcome);
@@ -48,16 +49,19 @@ async function warningsDuring(work: () => Promise<void>): Promise<Finding[]> {
   return [...warnings.values()];
 }
 
-async function expectSituation(situation: Situation): Promise<void> {
-  if (situation.isOrdinary === true) expect(await warningsDuring(async () => play(situation))).toEqual([]);
-  else await play(situation);
+async function expectSituation({ name, isOrdinary = false, steps }: Situation): Promise<void> {
+  // The app really is down until its first container has passed a check.
+  await play(name, steps.slice(0, 1));
+  const playRest = async (): Promise<void> => play(name, steps.slice(1));
+  if (isOrdinary) expect(await warningsDuring(playRest)).toEqual([]);
+  else await playRest();
 }
 
 /** Each fresh container passes its check, and gets traffic, before it crashes. */
 async function expectFlappingToShow(): Promise<void> {
   await site.installQuadlet("v1", "serve", "always");
   await site.host.run("systemctl start v1");
-  await site.untilListed("v1");
+  await expectAgreement(site.views, "a unit", { serving: ["v1"] });
   site.order("v1", "serve; /busybox sleep 4; exit 3");
   await expect.poll(async () => site.views.verdict(), SOON).not.toBe("healthy");
   const restarts = async (): Promise<number> => Number(await site.host.run("systemctl show --value -p NRestarts v1"));
@@ -78,7 +82,7 @@ async function expectFlappingToShow(): Promise<void> {
 
 async function expectAddressToFollow(): Promise<void> {
   await site.reset("--internal");
-  await site.cli("network create --subnet 10.90.0.0/24 back");
+  await site.cli(`network create --subnet=10.90.0.0/24 ${site.isDocker ? "" : "--disable-dns"} back`);
   await site.run("v1", "serve", { flags: "--network=back --ip=10.90.0.10 --label=patina.port=80" });
   const hosts = async (): Promise<string[]> => (await site.views.endpoints()).map(({ host }) => host);
   await expect.poll(hosts, SOON).toEqual(["10.90.0.10"]);
@@ -91,13 +95,15 @@ async function expectAddressToFollow(): Promise<void> {
 /** Prints how long a container with the default check interval is out of traffic. */
 async function expectTrafficAfterRestart(): Promise<void> {
   await site.run("v1", "serve", { flags: "--restart=unless-stopped", check: "http:/" });
+  // If Docker exits before the registrar has seen the container stop, the machine stays in the list as unreachable.
+  const isListed = async (): Promise<boolean> => (await site.views.endpoints()).some((it) => it.health === "passing");
+  await site.untilListed("v1");
   for (let round = 0; round < 3; round++) {
-    await site.untilListed("v1");
     await site.host.run("systemctl reset-failed && systemctl stop docker.socket docker");
-    await expect.poll(async () => site.views.endpoints(), SOON).toEqual([]);
+    await expect.poll(isListed, SOON).toBe(false);
     const [answersMs, listedMs] = await Promise.all([
       until("v1 answers", async () => (await site.views.answering()).length > 0, SOON.timeout),
-      until("v1 is listed", async () => (await site.views.endpoints()).length > 0, SOON.timeout),
+      until("v1 is listed", isListed, SOON.timeout),
       site.host.run("systemctl start docker"),
     ]);
     console.log(`docker ${site.version}: answers after ${seconds(answersMs)}, listed after ${seconds(listedMs)}`);
@@ -111,9 +117,13 @@ async function expectQuietReboot(): Promise<void> {
   if (site.isDocker) await site.run("v3", "serve", { flags: "--restart=unless-stopped" });
   else await site.installQuadlet("v3", "serve", "always").then(async () => site.host.run("systemctl start v3"));
   await expectAgreement(site.views, "before the reboot", { serving: ["v1", "v2", "v3"] });
+  // This row stands for another host, without which the reboot would really take the app down.
+  await site.exec("INSERT INTO machines (id, app, state, address) VALUES ('other', 'shop', 'started', '10.0.0.7:80')");
   const warnings = await warningsDuring(async () => {
     await site.host.reboot();
     await until("the agent answers", async () => succeeds(site.views.lookups()), SOON.timeout);
+    for (const name of ["v1", "v3"]) await site.untilListed(name);
+    await site.exec("DELETE FROM machines WHERE id = 'other'");
     await expectAgreement(site.views, "after the reboot", { serving: ["v1", "v3"] });
     await expectToLast("after the reboot", { serving: ["v1", "v3"] }, performance.now() + LASTS_MS);
   });
@@ -121,9 +131,8 @@ async function expectQuietReboot(): Promise<void> {
 }
 
 async function expectClashToShow(): Promise<void> {
-  const row = `'elsewhere', 'db', 'started', '{\\"patina_compose_project\\":\\"blog\\"}'`;
-  const exec = "patina exec --addr unix:/var/lib/patina/iad/api.sock";
-  await site.host.run(`${exec} "INSERT INTO machines (id, app, state, meta) VALUES (${row})"`);
+  const meta = '{"patina_compose_project":"blog"}';
+  await site.exec(`INSERT INTO machines (id, app, state, meta) VALUES ('blog-db', 'db', 'started', '${meta}')`);
   await site.run("db", "serve", {
     app: "--label=com.docker.compose.service=db --label=com.docker.compose.project=shop",
   });

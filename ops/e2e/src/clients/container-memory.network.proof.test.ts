@@ -16,7 +16,7 @@ import {
 } from "@patina/testkit";
 import { onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
-import { expectAgreement, ShopViews } from "../testing/shop-views.js";
+import { expectAgreement, expectOnDashboard, ShopViews } from "../testing/shop-views.js";
 
 const PORT = 7001;
 const GROW_ON_ORDER = `echo -n big >index.html; /busybox httpd -p ${PORT}
@@ -67,6 +67,7 @@ for (const [engineName, needsEngine, startEngine, network] of [
         engineName === "Docker" || /true/.test(await engine.run("inspect", "-f={{.State.OOMKilled}}", "big"));
       const expected = isTold ? { serving: [], failure: /ran out of memory/ } : { serving: [] };
       await expectAgreement(views, "the memory kill", expected);
+      await expectOnDashboard(views, "the memory kill", expected);
       await registrar.kill();
       registrar.launch();
       await expectAgreement(views, "the registrar's restart", expected);

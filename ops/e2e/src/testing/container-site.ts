@@ -101,6 +101,12 @@ export class ContainerSite {
     expectThat(status !== 0, `${line} has succeeded`);
   }
 
+  async exec(sql: string): Promise<void> {
+    await this.host.run('patina exec --addr unix:/var/lib/patina/iad/api.sock --region iad "$SQL"', {
+      env: { SQL: sql },
+    });
+  }
+
   async run(name: string, order: string, options: ContainerOptions = {}): Promise<void> {
     await this.cli(`run --detach ${this.prepare(name, order, options)}`);
   }
@@ -184,6 +190,8 @@ Volume=/srv/${name}:/own\nEnvironment=STOP_STATUS=143\nLabel=patina.app=shop "pa
   /** Removes the containers and units, and gives the next situation a registrar that remembers nothing. */
   async reset(moreFlags = ""): Promise<void> {
     const { program } = this.engine;
+    // A failed situation may have left the engine stopped, and systemd limits how often Docker starts.
+    await this.host.run(`systemctl reset-failed && systemctl start ${program}.socket`);
     await this.restartRegistrar(async () => {
       for (const unit of this.#units)
         await this.host.run(`systemctl stop ${unit}

@@ -15,7 +15,7 @@ export interface Situation {
   readonly name: string;
   /** Why an engine cannot express the situation, if it cannot. */
   readonly whyNot?: (engine: PackagedEngine) => string | undefined;
-  /** `status` must show no warning at any moment. */
+  /** After the first step, `status` must show no warning at any moment. */
   readonly isOrdinary?: boolean;
   readonly steps: readonly (readonly [name: string, act: Act, outcome: Outcome])[];
 }
@@ -27,6 +27,7 @@ const REMOVED = { flags: "--rm" };
 
 const serving = (...names: string[]): Outcome => ({ serving: names });
 const failing = (failure: RegExp, ...names: string[]): Outcome => ({ serving: names, failure });
+const starting = (failure: RegExp, ...names: string[]): Outcome => ({ serving: names, failure, isStarting: true });
 const lasting = (outcome: Outcome): Outcome => ({ ...outcome, mustLast: true });
 
 export function onlyPodman({ program }: PackagedEngine): string | undefined {
@@ -40,6 +41,10 @@ export function onlyDocker({ program }: PackagedEngine): string | undefined {
 function recordsErrors({ program, software }: PackagedEngine): string | undefined {
   const isSilent = program === "podman" && software.suite === "bookworm";
   return isSilent ? "Podman 4.3 does not record why a start has failed" : undefined;
+}
+
+function recordsMissingMounts({ program }: PackagedEngine): string | undefined {
+  return program === "docker" ? "`docker start` rejects a missing mount without recording anything" : undefined;
 }
 
 function run(name: string, order = "serve", options?: ContainerOptions): Act {
@@ -88,6 +93,10 @@ function refusedRun(name: string, options: ContainerOptions): Act {
   return async (site) => site.cliFails(`run --detach ${site.prepare(name, "serve", options)}`);
 }
 
+function refusedStart(name: string): Act {
+  return async (site) => site.cliFails(`start ${name}`);
+}
+
 function reload(name: string): Act {
   return async (site) => {
     await site.cli(`kill --signal HUP ${name}`);
@@ -109,9 +118,11 @@ function stopSlowly(name: string, command: (program: string) => string): Act {
 }
 
 const restartEngine: Act = async (site) =>
-  site.host.run(`systemctl restart ${site.isDocker ? "docker" : "podman.socket podman.service"}`);
+  site.host.run(
+    `systemctl reset-failed && systemctl restart ${site.isDocker ? "docker" : "podman.socket podman.service"}`,
+  );
 
-/** Docker has no `--replace`. */
+/** Docker has no `--replace`, so the old container is removed first. */
 function replace(name: string, commands: string): Act {
   return async (site) => {
     // The old container would obey the new order, so the new container alone gets this variable.
@@ -135,7 +146,7 @@ const RARELY_CHECKED = { flags: "--restart=always", check: "http:/ every=1h" };
 const CRASHES: readonly Situation[] = [
   { name: "checks, pauses and crashes", steps: [
     ["a first container", run("v1"), serving("v1")],
-    ["a slow start", run("v2", "", { check: "tcp every=500ms" }), failing(/ECONNREFUSED/, "v1")],
+    ["a slow start", run("v2", "", { check: "tcp every=500ms" }), starting(/ECONNREFUSED/, "v1")],
     ["the end of the slow start", order("v2", "serve"), serving("v1", "v2")],
     ["a failing check", (site) => site.setPage("v1", false), failing(/404/, "v2")],
     ["a recovery", (site) => site.setPage("v1", true), serving("v1", "v2")],
@@ -145,13 +156,14 @@ const CRASHES: readonly Situation[] = [
     ["a leftover container", unobserved(failedJob("--name=leftover")), failing(CRASHED, "v1")],
     ["a replacement", run("v3"), serving("v1", "v3")],
     ["a requested stop", cli("stop v3"), serving("v1")],
+    ["jobs that fail", inTurn(failedJob("--rm"), failedJob("--name=migration")), serving("v1")],
     ["a finished job", inTurn(run("job"), listed("job"), order("job", "exit 0"), exited("job")), serving("v1")],
     ["a crash of the last container, unobserved", unobserved(crash("v1")), failing(CRASHED)],
     ["the removal of the crashed container", cli("rm v1"), serving()],
   ] },
   { name: "a restart policy", steps: [
     ["two containers", inTurn(run("v1"), run("v2", "serve", RARELY_CHECKED)), serving("v1", "v2")],
-    ["a restart with a slow start", order("v2", ": >/own/order; exit 3"), failing(/ECONNREFUSED|ECONNRESET|hang up/, "v1")],
+    ["a restart with a slow start", order("v2", ": >/own/order; exit 3"), starting(/ECONNREFUSED|ECONNRESET|hang up/, "v1")],
     ["a crash loop", order("v2", "/busybox sleep 2; exit 3"), failing(LOOPING, "v1")],
     ["the end of the crash loop", order("v2", "serve"), serving("v1", "v2")],
     ["a requested stop", cli("stop v2"), lasting(serving("v1"))],
@@ -212,7 +224,12 @@ const FAILED_STARTS: readonly Situation[] = [
     ["the removal of that container", cli("rm v2"), serving("v1")],
     ["a missing program", refusedRun("v3", { command: "/missing" }), failing(/could not be started: .*missing/, "v1")],
     ["a stop, and another removal", inTurn(cli("rm v3"), cli("stop v1")), serving()],
-    ["a start without the mount", inTurn(removeMount("v1"), async (site) => site.cliFails("start v1")), failing(NOT_STARTED)],
+    ["a start whose port has been taken", inTurn(run("other", "serve", { portOf: "v1", app: "--label=patina.app=other" }), refusedStart("v1")), failing(NOT_STARTED)],
+    ["a start with the port", inTurn(cli("stop other"), cli("start v1")), serving("v1")],
+  ] },
+  { name: "a missing mount at a start", whyNot: (engine) => recordsErrors(engine) ?? recordsMissingMounts(engine), steps: [
+    ["a container", run("v1"), serving("v1")],
+    ["a start without the mount", inTurn(cli("stop v1"), removeMount("v1"), refusedStart("v1")), failing(NOT_STARTED)],
     ["a start with the mount", inTurn((site) => site.writeFiles("v1", "serve"), cli("start v1")), serving("v1")],
   ] },
 ];
@@ -245,22 +262,21 @@ const ORDINARY_WORK: readonly Situation[] = [
     ["a rolling deploy", inTurn(run("v2"), listed("v2"), cli("stop v1")), serving("v2")],
     ["a rolling deploy with --rm", inTurn(run("v3", "serve", REMOVED), listed("v3"), cli("stop v2"), cli("rm v1 v2")), serving("v3")],
     ["scaling up", inTurn(run("v4"), run("v5", "serve", REMOVED)), serving("v3", "v4", "v5")],
-    ["scaling down", inTurn(cli("stop v3 v5")), serving("v4")],
-    ["a restart by hand", cli("restart v4"), serving("v4")],
-    ["scaling to zero, unobserved", unobserved(cli("stop v4")), serving()],
-    ["one-off jobs that fail", inTurn(failedJob("--rm"), failedJob("--name=migration")), lasting(serving())],
+    ["a restart by hand", cli("restart v4"), serving("v3", "v4", "v5")],
+    ["scaling down", inTurn(cli("stop v3"), cli("stop v5")), serving("v4")],
+    ["a one-off job that fails", failedJob("--rm --label=com.docker.compose.oneoff=True"), serving("v4")],
+    ["scaling to zero, unobserved", unobserved(cli("stop v4")), lasting(serving())],
   ] },
   { name: "a Compose project", isOrdinary: true, steps: [
     ["its start", inTurn(run("v1", "serve", COMPOSE), run("v2", "serve", COMPOSE)), serving("v1", "v2")],
     ["its stop", cli("stop v1 v2"), serving()],
-    ["another start", cli("start v1 v2"), serving("v1", "v2")],
-    ["its removal", inTurn(cli("stop v1 v2"), cli("rm v1 v2")), serving()],
+    ["its removal", cli("rm v1 v2"), serving()],
   ] },
   { name: "restarting and stopping a Quadlet", whyNot: onlyPodman, isOrdinary: true, steps: [
-    ["a unit", quadlet("v1", "always"), serving("v1")],
-    ["a restart", shell("systemctl restart v1"), serving("v1")],
-    ["a restart, unobserved", unobserved(shell("systemctl restart v1")), serving("v1")],
-    ["a stop", shell("systemctl stop v1"), lasting(serving())],
+    ["two units", inTurn(quadlet("v1", "always"), quadlet("v2", "always")), serving("v1", "v2")],
+    ["a restart", shell("systemctl restart v1"), serving("v1", "v2")],
+    ["a restart, unobserved", unobserved(shell("systemctl restart v2")), serving("v1", "v2")],
+    ["a stop", shell("systemctl stop v1 v2"), lasting(serving())],
   ] },
 ];
 

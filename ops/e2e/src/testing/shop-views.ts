@@ -42,6 +42,14 @@ export interface Expected {
   readonly answering?: readonly string[];
   /** Exactly one other container is failing, for this reason. */
   readonly failure?: RegExp;
+  /** That container has not passed its first check yet. */
+  readonly isStarting?: boolean;
+}
+
+interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  readonly health: string;
 }
 
 export interface Finding {
@@ -79,6 +87,10 @@ export class ShopViews {
 
   async explanation(): Promise<string> {
     return this.#worker.read("/v1/explain/shop");
+  }
+
+  async failingCount(): Promise<number> {
+    return Number(/^patina_machines\{.*health="failing".*\} (\d+)$/m.exec(await this.#worker.read("/metrics"))?.[1]);
   }
 
   /** Loads the app's page of the dashboard. */
@@ -126,9 +138,9 @@ export class ShopViews {
     return (await Promise.all(answers)).flat().sort();
   }
 
-  async endpoints(): Promise<{ readonly host: string; readonly port: number }[]> {
+  async endpoints(): Promise<readonly Endpoint[]> {
     const answer = await this.#worker.read("/v1/apps/shop/endpoints");
-    return (JSON.parse(answer) as { endpoints?: { host: string; port: number }[] }).endpoints ?? [];
+    return (JSON.parse(answer) as { endpoints?: Endpoint[] }).endpoints ?? [];
   }
 
   async lookups(): Promise<Record<"api" | "dns" | "consul", string[]>> {
@@ -166,7 +178,7 @@ export class ShopViews {
   }
 }
 
-/** Waits until real requests, the lookups, `explain`, the alert rules, `status` and the dashboard all show this. */
+/** Waits until real requests, the lookups, `explain`, the metrics, the alert rules and `status` all show this. */
 export async function expectAgreement(views: ShopViews, step: string, expected: Expected): Promise<void> {
   const { serving, answering = serving, failure } = expected;
   const soon = (view: string): typeof SOON & { message: string } => ({ ...SOON, message: `${step}: ${view}` });
@@ -174,6 +186,8 @@ export async function expectAgreement(views: ShopViews, step: string, expected: 
   await expect.poll(async () => views.lookups(), soon("the lookups")).toEqual(lists);
   await expect.poll(async () => views.answering(), soon("real requests")).toEqual(answering);
   if (failure) await expect.poll(async () => views.explanation(), soon("explain")).toMatch(failure);
+
+  await expect.poll(async () => views.failingCount(), soon("the failing machines")).toBe(failure ? 1 : 0);
 
   const isDown = failure !== undefined && serving.length === 0;
   const isMostlyFailing = failure !== undefined && serving.length <= 1;
@@ -184,9 +198,13 @@ export async function expectAgreement(views: ShopViews, step: string, expected: 
   await expect.poll(async () => views.alertMismatch(alerts), soon("the alert rules")).toBe("");
   const verdict = isMostlyFailing ? "mostly failing" : "healthy";
   await expect.poll(async () => views.verdict(), soon("status")).toBe(isDown ? "down" : verdict);
+}
 
+export async function expectOnDashboard(views: ShopViews, step: string, expected: Expected): Promise<void> {
+  const { failure, isStarting = false } = expected;
+  const soon = { ...SOON, message: `${step}: the dashboard` };
   const page = await views.openDashboard();
-  if (failure) await expect.poll(async () => page.innerText("body"), soon("the dashboard")).toMatch(failure);
+  if (failure) await expect.poll(async () => page.innerText("body"), soon).toMatch(failure);
   const badges = page.locator('[aria-label="Machines"] .badge.bad');
-  await expect.poll(async () => badges.allInnerTexts(), soon("the badges")).toEqual(failure ? ["failing"] : []);
+  if (!isStarting) await expect.poll(async () => badges.allInnerTexts(), soon).toEqual(failure ? ["failing"] : []);
 }

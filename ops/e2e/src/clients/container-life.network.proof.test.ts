@@ -3,14 +3,14 @@
  * release. After each step, real requests, the lookups, `status`, the alert rules and the dashboard must agree. They
  * must do so again after a restart of the registrar.
  */
-import { needs, needsAll, skipEvenInCi, thisPartOf } from "@patina/base/testing";
+import { needsAll, skipEvenInCi, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts, PACKAGED_ENGINES, seconds, succeeds, until } from "@patina/testkit";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { ContainerSite } from "../testing/container-site.js";
 import { onlyDocker, onlyPodman, type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.js";
-import { expectAgreement, expectOnDashboard, type Finding, SOON } from "../testing/shop-views.js";
+import { expectAgreement, expectOnDashboard, type Finding, SOON, VIEWS_NEED } from "../testing/shop-views.js";
 
-const NEEDS = needsAll(needsSystemdHosts(), needs("promtool", "chromium"));
+const NEEDS = needsAll(needsSystemdHosts(), VIEWS_NEED);
 const LONG = { timeout: 600_000 };
 /** The registrar judges an exit or a start again after ten seconds. */
 const LASTS_MS = 13_000;

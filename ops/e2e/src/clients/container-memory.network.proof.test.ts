@@ -16,7 +16,7 @@ import {
 } from "@patina/testkit";
 import { onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
-import { expectAgreement, expectOnDashboard, ShopViews } from "../testing/shop-views.js";
+import { expectAgreement, expectOnDashboard, ShopViews, VIEWS_NEED } from "../testing/shop-views.js";
 
 const PORT = 7001;
 const GROW_ON_ORDER = `echo -n big >index.html; /busybox httpd -p ${PORT}
@@ -33,44 +33,40 @@ for (const [engineName, needsEngine, startEngine, network] of [
   ["Podman", needsPodman(), startPodman, "--network=host"],
   ["Docker", needsDocker(), startDocker, `--publish=${PORT}:${PORT}`],
 ] as const) {
-  test(
-    `a memory kill under ${engineName}`,
-    needsAll(needsRealNetwork("chromium", "promtool"), needsEngine),
-    async () => {
-      const settings = { "consul.anonymous": "read", checkpoint: undefined };
-      const fleet = await startQuietFleet({ iad: 1 }, settings, { network: "real", initFlags: ["--standalone"] });
-      onTestFinished(async () => fleet.stop());
-      const host = fleet.host("iad-1");
-      const engine = await startEngine(["nsenter", `--net=${host.dir}/host.net`]);
-      onTestFinished(engine.stop);
-      const flags = ["--docker", engine.socket, "--agent", `unix:${host.socket}`, "--state", host.dir];
-      const registrar = host.startService("containers", [process.execPath, PATINA, "register", ...flags]);
-      const views = await ShopViews.open({
-        ip: host.ip,
-        dns: host.dns,
-        consulPort: host.ports.consul,
-        read: async (path) => host.client.text(path),
-        env: fleet.env,
-        dir: fleet.dir,
-        ports: new Map([["big", PORT]]),
-      });
-      onTestFinished(async () => views.close());
+  test(`a memory kill under ${engineName}`, needsAll(needsRealNetwork(), VIEWS_NEED, needsEngine), async () => {
+    const settings = { "consul.anonymous": "read", checkpoint: undefined };
+    const fleet = await startQuietFleet({ iad: 1 }, settings, { network: "real", initFlags: ["--standalone"] });
+    onTestFinished(async () => fleet.stop());
+    const host = fleet.host("iad-1");
+    const engine = await startEngine(["nsenter", `--net=${host.dir}/host.net`]);
+    onTestFinished(engine.stop);
+    const flags = ["--docker", engine.socket, "--agent", `unix:${host.socket}`, "--state", host.dir];
+    const registrar = host.startService("containers", [process.execPath, PATINA, "register", ...flags]);
+    const views = await ShopViews.open({
+      ip: host.ip,
+      dns: host.dns,
+      consulPort: host.ports.consul,
+      read: async (path) => host.client.text(path),
+      env: fleet.env,
+      dir: fleet.dir,
+      ports: new Map([["big", PORT]]),
+    });
+    onTestFinished(async () => views.close());
 
-      const own = join(fleet.dir, "big");
-      mkdirSync(own);
-      await runSmallContainer(engine, own, network);
-      await expectAgreement(views, "the start", { serving: ["big"] });
-      writeFileSync(join(own, "grow"), "");
-      await engine.run("wait", "big");
-      // Podman 4.3 may not set `OOMKilled`. The exit then looks like that of `podman kill`, which is no failure.
-      const isTold =
-        engineName === "Docker" || /true/.test(await engine.run("inspect", "-f={{.State.OOMKilled}}", "big"));
-      const expected = isTold ? { serving: [], failure: /ran out of memory/ } : { serving: [] };
-      await expectAgreement(views, "the memory kill", expected);
-      await expectOnDashboard(views, "the memory kill", expected);
-      await registrar.kill();
-      registrar.launch();
-      await expectAgreement(views, "the registrar's restart", expected);
-    },
-  );
+    const own = join(fleet.dir, "big");
+    mkdirSync(own);
+    await runSmallContainer(engine, own, network);
+    await expectAgreement(views, "the start", { serving: ["big"] });
+    writeFileSync(join(own, "grow"), "");
+    await engine.run("wait", "big");
+    // Podman 4.3 may not set `OOMKilled`. The exit then looks like that of `podman kill`, which is no failure.
+    const isTold =
+      engineName === "Docker" || /true/.test(await engine.run("inspect", "-f={{.State.OOMKilled}}", "big"));
+    const expected = isTold ? { serving: [], failure: /ran out of memory/ } : { serving: [] };
+    await expectAgreement(views, "the memory kill", expected);
+    await expectOnDashboard(views, "the memory kill", expected);
+    await registrar.kill();
+    registrar.launch();
+    await expectAgreement(views, "the registrar's restart", expected);
+  });
 }

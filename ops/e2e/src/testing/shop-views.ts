@@ -2,6 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { needs } from "@patina/base/testing";
 import {
   CHECKOUT,
   type Environment,
@@ -17,6 +18,7 @@ import type { Browser, Page } from "playwright-core";
 import { expect } from "vitest";
 
 export const SOON = { timeout: 45_000, interval: 250 };
+export const VIEWS_NEED = needs("promtool", "chromium");
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
 const WARNING_STATUS = 7;
 

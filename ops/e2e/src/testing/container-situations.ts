@@ -111,7 +111,7 @@ function removeMount(name: string): Act {
 /** The server ignores SIGTERM until its next order. */
 function stopSlowly(name: string, command: (program: string) => string): Act {
   return async (site) => {
-    site.order(name, "trap : TERM; : >/own/patient");
+    site.order(name, "trap '' TERM; : >/own/patient");
     await until(`${name} ignores SIGTERM`, () => existsSync(site.pathOf(name, "patient")));
     await site.host.run(`systemd-run ${command(site.engine.program)}`);
   };
@@ -156,7 +156,7 @@ const CRASHES: readonly Situation[] = [
     ["a leftover container", unobserved(failedJob("--name=leftover")), failing(CRASHED, "v1")],
     ["a replacement", run("v3"), serving("v1", "v3")],
     ["a requested stop", cli("stop v3"), serving("v1")],
-    ["jobs that fail", inTurn(failedJob("--rm"), failedJob("--name=migration")), serving("v1")],
+    
     ["a finished job", inTurn(run("job"), listed("job"), order("job", "exit 0"), exited("job")), serving("v1")],
     ["a crash of the last container, unobserved", unobserved(crash("v1")), failing(CRASHED)],
     ["the removal of the crashed container", cli("rm v1"), serving()],
@@ -264,7 +264,7 @@ const ORDINARY_WORK: readonly Situation[] = [
     ["scaling up", inTurn(run("v4"), run("v5", "serve", REMOVED)), serving("v3", "v4", "v5")],
     ["a restart by hand", cli("restart v4"), serving("v3", "v4", "v5")],
     ["scaling down", inTurn(cli("stop v3"), cli("stop v5")), serving("v4")],
-    ["a one-off job that fails", failedJob("--rm --label=com.docker.compose.oneoff=True"), serving("v4")],
+    ["one-off jobs that fail", inTurn(failedJob("--rm"), failedJob("--name=migration")), serving("v4")],
     ["scaling to zero, unobserved", unobserved(cli("stop v4")), lasting(serving())],
   ] },
   { name: "a Compose project", isOrdinary: true, steps: [

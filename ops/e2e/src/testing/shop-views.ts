@@ -207,6 +207,8 @@ export async function expectOnDashboard(views: ShopViews, step: string, expected
   const soon = { ...SOON, message: `${step}: the dashboard` };
   const page = await views.openDashboard();
   if (failure) await expect.poll(async () => page.innerText("body"), soon).toMatch(failure);
-  const badges = page.locator('[aria-label="Machines"] .badge.bad');
-  if (!isStarting) await expect.poll(async () => badges.allInnerTexts(), soon).toEqual(failure ? ["failing"] : []);
+  const table = page.locator('[aria-label="Machines"]');
+  if (isStarting) await expect.poll(async () => table.innerText(), soon).toContain("starting");
+  const badges = failure && !isStarting ? ["failing"] : [];
+  await expect.poll(async () => table.locator(".badge.bad").allInnerTexts(), soon).toEqual(badges);
 }

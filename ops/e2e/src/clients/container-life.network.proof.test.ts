@@ -20,6 +20,7 @@ async function play(situation: string, steps: Situation["steps"]): Promise<void>
   for (const [name, act, outcome] of steps) {
     const actedAtMs = performance.now();
     await act(site);
+    await site.pinBridgeAddress();
     await expectAgreement(site.views, name, outcome);
     if (outcome.mustLast === true) await expectToLast(name, outcome, actedAtMs + LASTS_MS);
     await expectOnDashboard(site.views, name, outcome);

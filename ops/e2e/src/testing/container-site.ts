@@ -164,6 +164,14 @@ Volume=/srv/${name}:/own\nEnvironment=STOP_STATUS=143\nLabel=patina.app=shop "pa
     else rmSync(this.pathOf(name, "index.html"));
   }
 
+  /**
+   * The bridge of Podman 4.3 borrows its MAC address from a container. When that container exits, the others are
+   * unreachable until their ARP entries expire, unless the address has been set explicitly.
+   */
+  async pinBridgeAddress(): Promise<void> {
+    if (!this.isDocker) await this.host.attempt("ip link set podman0 address $(cat /sys/class/net/podman0/address)");
+  }
+
   async untilListed(name: string): Promise<void> {
     await until(`${name} is listed`, async () => (await this.views.lookups()).api.includes(name), SOON.timeout);
   }

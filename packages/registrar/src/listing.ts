@@ -28,6 +28,8 @@ export interface DiscoveredService extends Service {
   readonly state?: "created" | "started" | "stopped";
   /** A failure that the source itself has seen, such as a container's crash or its failing `HEALTHCHECK`. */
   readonly failure?: Reason | undefined;
+  /** Why the service's last starts have failed. It then counts as failing, not as starting, until its checks pass. */
+  readonly failedStarts?: Reason | undefined;
   /** Why the service is not started although it has not failed, such as `the container is paused`. */
   readonly stateCause?: string | undefined;
   /** The container that runs the service, and the systemd unit that Podman says it belongs to. */

@@ -67,7 +67,7 @@ function statusOfService(judged: JudgedService, hasTimeLeft: boolean, earlier?: 
   const { service, state, reason } = judged;
   if (state === "started") return { status: "healthy" };
   const isFailing = countsAsFailing(judged, service);
-  const awaitsChecks = isFailing && service.failure === undefined && service.isFailing === undefined;
+  const awaitsChecks = isFailing && (service.failure ?? service.failedStarts ?? service.isFailing) === undefined;
   if (awaitsChecks && hasTimeLeft) return { status: "starting", cause: "it has not passed its checks yet" };
   // The engine limits the start of a container with a `HEALTHCHECK`, and then reports the container as unhealthy.
   const awaitsEngine = hasTimeLeft || service.stateCause?.startsWith("HEALTHCHECK") === true;

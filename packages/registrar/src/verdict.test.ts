@@ -73,3 +73,18 @@ test("a row whose file nobody has read is checked by a connection", () => {
   });
   expect(serviceOfRow("db", row, "127.0.0.1")).toMatchObject({ host: "" }); // It follows the worker.
 });
+
+test("a service whose starts keep failing is failing for that reason, until it passes its checks", () => {
+  const failedStarts = { cause: "the container keeps restarting", output: "it exited with status 1" };
+  const verdict = (state: "created" | "started", status: "critical" | "passing"): unknown =>
+    verdictOn({
+      service: { state, failedStarts },
+      checks: [{ name: "http", status, output: "", isAwaited: false }],
+      maintenance: undefined,
+      earlier: undefined,
+      isOnlyPassing: false,
+    });
+  const failing = { state: "stopped", reason: failedStarts };
+  expect([verdict("created", "passing"), verdict("started", "critical")]).toEqual([failing, failing]);
+  expect(verdict("started", "passing")).toEqual({ state: "started" });
+});

@@ -14,7 +14,7 @@ export interface SeenCheck extends Result {
 }
 
 export interface Evidence {
-  readonly service: Pick<DiscoveredService, "state" | "failure">;
+  readonly service: Pick<DiscoveredService, "state" | "failure" | "failedStarts">;
   /** The reason for maintenance mode, if the service or its worker is in that mode. */
   readonly maintenance: string | undefined;
   readonly checks: readonly SeenCheck[];
@@ -31,13 +31,16 @@ export interface Verdict {
 }
 
 export function verdictOn(evidence: Evidence): Verdict {
-  const { state: stateAtSource = "started", failure } = evidence.service;
-  if (stateAtSource !== "started" && failure === undefined) return { state: stateAtSource }; // As after `docker stop`.
+  const { state: stateAtSource = "started", failure, failedStarts } = evidence.service;
+  const hasFailedAtSource = (failure ?? failedStarts) !== undefined;
+  if (stateAtSource !== "started" && !hasFailedAtSource) return { state: stateAtSource }; // As after `docker stop`.
   // If several reasons apply, maintenance is reported first, then the source's failure, and then the registrar's checks.
   if (evidence.maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${evidence.maintenance}`, output: "" } };
   if (failure !== undefined) return { state: stateAtSource, reason: failure };
-  return verdictOnChecks(evidence);
+  const verdict = verdictOnChecks(evidence);
+  const isHealthy = stateAtSource === "started" && verdict.state === "started";
+  return failedStarts === undefined || isHealthy ? verdict : { state: "stopped", reason: failedStarts };
 }
 
 function verdictOnChecks({ checks, earlier: stateBeforeRestart, isOnlyPassing }: Evidence): Verdict {

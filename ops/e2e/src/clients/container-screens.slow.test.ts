@@ -111,7 +111,7 @@ describe("with Podman", needsPodman(), () => {
     ]);
     expect(await screen("apps", "list")()).toMatch(/^cart +iad +down/m);
     expect(await screen("apps", "history", "cart")()).toContain(CRASH);
-    expect(await screen("apps", "explain", "cart")()).toContain("Read the logs of the unit cart-1.service on iad-1");
+    expect(await screen("apps", "explain", "cart")()).toContain("Find out why the unit cart-1.service on iad-1");
   });
 
   test("the dashboard uses the same words, and does not blame the region", needs("chromium"), async () => {

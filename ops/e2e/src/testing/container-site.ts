@@ -121,13 +121,16 @@ export class ContainerSite {
     return `${own} --env=STOP_STATUS=${stopStatus} ${app} '--label=patina.check=${check}' ${flags} ${IMAGE} ${command}`;
   }
 
-  /** Installs the unit `NAME.service`. Podman 4.3 has no Quadlet, but generates an equivalent unit. */
-  async installQuadlet(name: string, order: string, restart: "no" | "always"): Promise<void> {
+  /**
+   * Installs the unit `NAME.service`, whose server exits with 1 when it is stopped. Podman 4.3 has no Quadlet, but
+   * generates an equivalent unit.
+   */
+  async installQuadlet(name: string, order: string, restart: "no" | "always", flags = ""): Promise<void> {
     this.#units.push(name);
     const service = `[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=${restart}\nRestartSec=1\n`;
     const install = "[Install]\nWantedBy=multi-user.target\n";
     if (this.engine.software.suite === "bookworm") {
-      await this.cli(`create ${this.prepare(name, order)}`);
+      await this.cli(`create ${this.prepare(name, order, { flags, stopStatus: 1 })}`);
       const unit = await this.cli(`generate systemd --new --name ${name}`);
       await this.cli(`rm ${name}`);
       writeFileSync(this.host.pathOf(`/etc/systemd/system/${name}.service`), unit + service + install);
@@ -136,7 +139,7 @@ export class ContainerSite {
     }
     this.writeFiles(name, order);
     const container = `[Container]\nImage=${IMAGE}\nExec=${COMMAND}\nPublishPort=${this.#portOf(name)}:80
-Volume=/srv/${name}:/own\nEnvironment=STOP_STATUS=143\nLabel=patina.app=shop "patina.check=${QUICK_CHECK}"\n`;
+Volume=/srv/${name}:/own\nEnvironment=STOP_STATUS=1\nLabel=patina.app=shop "patina.check=${QUICK_CHECK}"\nPodmanArgs=${flags}\n`;
     const input = container + service + install;
     await this.host.run(`install -D /dev/stdin /etc/containers/systemd/${name}.container <<<"$(cat)"`, { input });
     await this.host.run("systemctl daemon-reload");

@@ -85,8 +85,8 @@ function unobserved(...acts: readonly Act[]): Act {
   return async (site) => site.restartRegistrar(() => inTurn(...acts)(site));
 }
 
-function quadlet(name: string, restart: "no" | "always" = "no"): Act {
-  return inTurn(async (site) => site.installQuadlet(name, "serve", restart), shell(`systemctl start ${name}`));
+function quadlet(name: string, restart: "no" | "always" = "no", flags = ""): Act {
+  return inTurn(async (site) => site.installQuadlet(name, "serve", restart, flags), shell(`systemctl start ${name}`));
 }
 
 function refusedRun(name: string, options: ContainerOptions): Act {
@@ -138,6 +138,7 @@ function failedJob(flags: string): Act {
   return async (site) => site.cliFails(`run ${flags} --label=patina.app=shop localhost/tiny ${command}`);
 }
 
+const KILLED_IF_UNHEALTHY = `--health-cmd='["/busybox","ls","/own/index.html"]' --health-interval=2s --health-on-failure=kill`;
 const COMPOSE = { app: "--label=com.docker.compose.service=shop --label=com.docker.compose.project=store" };
 /** The check is so rare that only a restart itself can take the traffic away. */
 const RARELY_CHECKED = { flags: "--restart=always", check: "http:/ every=1h" };
@@ -156,7 +157,6 @@ const CRASHES: readonly Situation[] = [
     ["a leftover container", unobserved(failedJob("--name=leftover")), failing(CRASHED, "v1")],
     ["a replacement", run("v3"), serving("v1", "v3")],
     ["a requested stop", cli("stop v3"), serving("v1")],
-    
     ["a finished job", inTurn(run("job"), listed("job"), order("job", "exit 0"), exited("job")), serving("v1")],
     ["a crash of the last container, unobserved", unobserved(crash("v1")), failing(CRASHED)],
     ["the removal of the crashed container", cli("rm v1"), serving()],
@@ -190,6 +190,14 @@ const CRASHES: readonly Situation[] = [
   { name: "a Quadlet crash loop", whyNot: onlyPodman, steps: [
     ["a unit", quadlet("v1", "always"), serving("v1")],
     ["a loop of fresh containers", order("v1", "/busybox sleep 1; exit 3"), lasting(failing(/exited with status 3/))],
+    ["the end of the loop", order("v1", "serve"), serving("v1")],
+  ] },
+  { name: "a Quadlet that Podman kills when it is unhealthy", whyNot: onlyPodman, steps: [
+    ["a unit", quadlet("v1", "no", KILLED_IF_UNHEALTHY), serving("v1")],
+    ["a kill", inTurn((site) => site.setPage("v1", false), exited("v1")), lasting(failing(/was killed, because its HEALTHCHECK failed/))],
+  ] },
+  { name: "a slow crash loop", steps: [
+    ["a deploy that exits after twelve seconds", run("v1", "/busybox sleep 12; exit 3", { flags: "--restart=always" }), lasting(failing(/exited with status 3/))],
     ["the end of the loop", order("v1", "serve"), serving("v1")],
   ] },
 ];

@@ -299,6 +299,33 @@ for (const isPodman of [false, true]) {
       expect(rows()).toEqual(["healthy", wanted]);
     });
 
+    test("keeps its own failure beside other failed deploys, which one successor ends together", () => {
+      crashAfter(20, "v1");
+      for (const it of ["a", "b", "c"]) {
+        engine.run(it);
+        engine.exit(it, 1);
+      }
+      expect(rows()).toEqual([CRASHED, CRASHED, CRASHED, CRASHED]);
+      serve("v2");
+      expect(rows()).toEqual([EXITED, EXITED, EXITED, EXITED, "healthy"]);
+    });
+
+    test("fails as soon as it is restarted without having been healthy, however long it ran", () => {
+      const failedStarts = (Status: string): unknown => {
+        engine.setState("a", { Health: { Status } });
+        rows(15);
+        return watched.list()[0]?.failedStarts?.output;
+      };
+      const afterRestart = (): unknown => (engine.exit("a", 1), engine.restart("a"), failedStarts("starting"));
+      engine.run("a", { restart: "always" });
+      expect([failedStarts("starting"), afterRestart()]).toEqual([undefined, "it exited with status 1"]);
+      expect([failedStarts("healthy"), afterRestart(), afterRestart()]).toEqual([
+        undefined,
+        undefined,
+        "it exited with status 1",
+      ]);
+    });
+
     test("is a leftover if it ended before the registrar's first start", () => {
       for (const it of ["old1", "old2", "old3"]) {
         engine.run(it);
@@ -362,6 +389,35 @@ describe("under Podman", () => {
     serve("a");
     engine.stop("a", 1);
     expect(rows()).toEqual([STOPPED]);
+  });
+
+  test("a kill for a failed HEALTHCHECK is a failure, unlike a later kill by hand", () => {
+    const killAfter = (seconds: number, name: string): void => {
+      serve(name, { app: name });
+      engine.findUnhealthy(name);
+      engine.nowMs += seconds * 1000;
+      engine.signal(name, 9);
+      engine.exit(name, 137);
+    };
+    killAfter(0, "a");
+    killAfter(10, "b");
+    const killed = "FAILING the container was killed, because its HEALTHCHECK failed";
+    expect(rows()).toEqual([killed, "the container exited with status 137"]);
+  });
+
+  test("an exit during the host's shutdown is no failure, and ends no earlier one", () => {
+    serve("a");
+    crashAfter(20, "b", QUADLET);
+    engine.exit("a", 1);
+    watched.model.noteShutdown();
+    expect(rows()).toEqual([EXITED, CRASHED]);
+  });
+
+  test("an exit that a power failure has hidden is not called successful", () => {
+    serve("a");
+    engine.setState("a", { Status: "exited" });
+    watched.restartRegistrar("second");
+    expect(rows()).toEqual(["the container ended when its host went down"]);
   });
 
   test("a removed container that was killed keeps a row with its status, until it has a successor", () => {

@@ -17,6 +17,7 @@ import {
   afterEvent,
   afterInspection,
   endingOfLife,
+  failedStartsOf,
   isRemovedAutomatically,
   latest,
   type Life,
@@ -77,6 +78,14 @@ export class ContainerModel {
   noteEvent(event: ContainerEvent): void {
     const life = this.#lives.get(event.id) ?? newLife(event.id, event.atMs, event.attributes);
     this.#lives.set(event.id, afterEvent(life, event));
+  }
+
+  /** The host is shutting down, which explains the exits that the model has not judged yet. */
+  noteShutdown(): void {
+    for (const [id, life] of this.#lives) {
+      const isUnjudged = life.container.State.Status === "running" && life.run.crashesInRow === undefined;
+      if (isUnjudged) this.#lives.set(id, { ...life, run: { ...life.run, hasRebooted: true } });
+    }
   }
 
   /** `healthyApps` returns the apps for which a container of the last listing has a healthy machine with a port. */
@@ -152,7 +161,8 @@ function judgeOne(known: Known, all: readonly Known[], nowMs: number): JudgedCon
     return { ...container, State: { ...container.State, Status: "stopping" } };
   const crash = restartLoopOf(life, ending, nowMs) ?? (isFailure(known, all, nowMs) ? reasonOf(known) : undefined);
   if (crash !== undefined) return { ...withAddresses(life, container), crash };
-  if (life.removedAtMs === undefined) return { ...container, ending: ending?.cause };
+  if (life.removedAtMs === undefined)
+    return { ...container, ending: ending?.cause, failedStarts: failedStartsOf(life) };
   const hasRow = isLingering(life, nowMs) || isUnexplainedKill(known);
   return hasRow ? { ...container, ending: ending?.cause ?? "the container was removed" } : undefined;
 }

@@ -57,6 +57,8 @@ export interface Container {
 export interface JudgedContainer extends Container {
   /** Set if the container has crashed, keeps restarting or could not be started. */
   readonly crash?: Reason | undefined;
+  /** Set if the container is running, but its last runs have all ended before they were healthy. */
+  readonly failedStarts?: Reason | undefined;
   /** How the container ended, if that is no failure. */
   readonly ending?: string | undefined;
 }
@@ -64,7 +66,7 @@ export interface JudgedContainer extends Container {
 /** An event of the engine that the model of containers uses. */
 export interface ContainerEvent {
   readonly id: string;
-  readonly kind: "create" | "start" | "signal" | "stop" | "oom" | "exit" | "remove";
+  readonly kind: "create" | "start" | "signal" | "stop" | "oom" | "unhealthy" | "exit" | "remove";
   readonly atMs: number;
   /** The number of a signal, or the status of an exit. Podman does not say which signal it has sent. */
   readonly value?: number | undefined;

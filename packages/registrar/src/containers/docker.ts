@@ -7,6 +7,7 @@
  * - `watch` follows the event stream. An event invalidates its container's cache entry, and calls `onChanged`, which
  *   makes the registrar call `list` again.
  */
+import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { mapLimited } from "@patina/operator";
@@ -15,11 +16,12 @@ import type { DiscoveredService, Listing, Source } from "../listing.js";
 import type { StateLocation } from "../state-file.js";
 import { type ReadOtherRows, sharedNameWarnings } from "./compose-names.js";
 import { ContainerModel } from "./container-model.js";
-import { type Container, type ContainerSettings, msOf, shortId } from "./container.js";
+import { type Container, type ContainerEvent, type ContainerSettings, msOf, shortId, UNIT_LABEL } from "./container.js";
 import { DockerApi } from "./docker-api.js";
 import { EngineEvents, type EventListener } from "./engine-events.js";
 import { SavedLives } from "./saved-lives.js";
 import { servicesOf } from "./services.js";
+import { isHostShuttingDown, unitStoppedAtMs } from "./systemd-stops.js";
 
 const POLL_EVERY_MS = 1000;
 /**
@@ -28,6 +30,8 @@ const POLL_EVERY_MS = 1000;
  */
 const START_EXPECTED_MS = 30_000;
 const IDLE_INSPECTION_KEPT_MS = 10_000;
+/** More containers can exit while systemd is being asked. After this many rounds, a listing goes on without answers. */
+const SYSTEMD_ROUNDS_MAX = 3;
 
 /** The fields that the registrar uses from an entry of `GET /containers/json`. */
 interface ListEntry extends Pick<Container, "Id" | "NetworkSettings"> {
@@ -57,6 +61,8 @@ export class Docker implements Source {
   readonly #model: ContainerModel;
   readonly #readOtherRows: ReadOtherRows;
   readonly #cache = new Map<string, CachedContainer>();
+  /** The last unsuccessful exit of each systemd unit, until systemd has been asked about it. Without a unit, the key is "". */
+  readonly #unexplainedExits = new Map<string, ContainerEvent | undefined>();
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #runningIds = "";
 
@@ -86,6 +92,8 @@ export class Docker implements Source {
     await mapLimited(listed, async (entry) => this.#inspectIfChanged(entry));
     for (const id of existingIds) if (!this.#cache.has(id)) existingIds.delete(id);
     await this.#events.untilReplayed();
+    for (let round = 0; round < SYSTEMD_ROUNDS_MAX && this.#unexplainedExits.size > 0; round++)
+      await this.#askSystemd();
 
     const inspections = listed.flatMap(({ Id }) => this.#cache.get(Id)?.container ?? []);
     const judged = this.#model.judge({ inspections, existingIds, isPodman: this.#api.isPodman }, systemNow().wallMs);
@@ -122,6 +130,8 @@ export class Docker implements Source {
     const listener: EventListener = {
       onEvent: (id, event) => {
         if (event !== undefined) this.#model.noteEvent(event);
+        if (event?.kind === "exit" && event.value !== 0)
+          this.#unexplainedExits.set(event.attributes?.[UNIT_LABEL] ?? "", event);
         this.#invalidate(id);
         onChanged();
       },
@@ -163,9 +173,22 @@ export class Docker implements Source {
     if (State.Status === "running" && State.Running === false)
       return { ...container, State: { ...State, Status: "stopping" } };
     if (!this.#api.isPodman || !State.ExitCode) return container;
+    if (this.#cache.get(id)?.container?.State.Status === "running") this.#unexplainedExits.set("", undefined);
     // Only Podman's own API tells whether the exit was requested. A proxy may refuse that API.
     const own = await this.#api.read<Container>(`/v4.0.0/libpod/containers/${id}/json`).catch(() => undefined);
     return { ...container, State: { ...State, StoppedByUser: own?.State.StoppedByUser === true } };
+  }
+
+  async #askSystemd(): Promise<void> {
+    const exits = [...this.#unexplainedExits];
+    this.#unexplainedExits.clear();
+    if (!this.#api.isPodman) return;
+    if (await isHostShuttingDown()) this.#model.noteShutdown();
+    await mapLimited(exits, async ([unit, exit]) => {
+      const atMs = (await unitStoppedAtMs(unit)) ?? Infinity;
+      if (exit !== undefined && atMs < exit.atMs)
+        this.#model.noteEvent({ ...exit, kind: "signal", value: constants.signals.SIGTERM, atMs });
+    });
   }
 
   #idleServers(): Container[] {

@@ -31,6 +31,8 @@ interface EngineEvent {
   readonly Type?: string;
   readonly Action?: string;
   readonly timeNano?: number;
+  /** Only Podman has this field. */
+  readonly HealthStatus?: string;
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> };
 }
 
@@ -89,9 +91,14 @@ export class EngineEvents {
   }
 }
 
-function pass({ Type, Action = "", Actor = {} }: EngineEvent, atMs: number, listener: EventListener): void {
+function pass(
+  { Type, Action = "", Actor = {}, HealthStatus }: EngineEvent,
+  atMs: number,
+  listener: EventListener,
+): void {
   const { ID: id = "", Attributes: attributes = {} } = Actor;
-  const kind = Type === "network" ? undefined : KINDS.get(Action);
+  const isUnhealthy = Action === "health_status" && (HealthStatus ?? attributes["health_status"]) === "unhealthy";
+  const kind = Type === "network" ? undefined : isUnhealthy ? "unhealthy" : KINDS.get(Action);
   if (kind === undefined) {
     // Docker's network events name the container in an attribute, and Podman's in the id.
     if (OTHER_CHANGES.test(Action))

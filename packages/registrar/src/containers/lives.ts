@@ -31,7 +31,7 @@ interface JudgedRun extends Run {
   readonly healthySinceMs?: number | undefined;
   /** Whether a crash of this run is a failure even if the container never served. */
   readonly isCounted?: boolean;
-  /** How many containers in a row have crashed quickly, including this one. */
+  /** How many containers in a row have crashed quickly, including this one. Set when its crash is first seen. */
   readonly crashesInRow?: number;
   /** Whether another container has taken this one's place. */
   readonly isReplaced?: boolean;
@@ -57,6 +57,8 @@ export interface Life {
   readonly freeSinceMs: number | undefined;
   /** The container's `RestartCount` at its last successful start. */
   readonly steadyRestarts: number;
+  /** Its `RestartCount` when it was last healthy. Before that, this is one less than at its first inspection. */
+  readonly healthyRestarts?: number | undefined;
   /** The status of the last exit, which an inspection no longer shows after a restart. */
   readonly lastExitStatus?: number | undefined;
   /** The addresses that the container had while it ran. Docker forgets them at the exit. */
@@ -96,6 +98,8 @@ export function afterInspection(life: Life, container: Container, nowMs: number)
     isInspected: true,
     run: inspectedRun(life, container, nowMs),
     steadyRestarts: isSteady ? RestartCount : Math.min(life.steadyRestarts, RestartCount),
+    // A start by hand resets the count.
+    healthyRestarts: Math.min(life.healthyRestarts ?? RestartCount - 1, RestartCount),
     network: isRunning ? network : life.network,
     removedAtMs: eventOf(life.run, "remove")?.atMs,
   };
@@ -120,7 +124,8 @@ export function afterChecks(life: Life, apps: readonly string[], nowMs: number):
   if (apps.length > 0) {
     const healthy = { ...run, healthySinceMs: run.healthySinceMs ?? nowMs };
     const allServed = [...new Set([...served, ...apps])];
-    return { ...life, run: healthy, served: allServed, service: { fromMs: service?.fromMs ?? nowMs } };
+    const [fromMs, healthyRestarts] = [service?.fromMs ?? nowMs, life.container.RestartCount ?? 0];
+    return { ...life, run: healthy, served: allServed, service: { fromMs }, healthyRestarts };
   }
   if (service === undefined || service.untilMs !== undefined) return life;
   const container = latest(life);
@@ -174,7 +179,18 @@ export function restartLoopOf(life: Life, ending: Ending | undefined, nowMs: num
   // Podman has no status `restarting`, so only time shows that no restart follows an exit.
   const mayRestart = ending?.status !== undefined && ending.kind !== "stop" && nowMs - ending.atMs < STEADY_AFTER_MS;
   if (!mayRestart && !["running", "restarting"].includes(State.Status)) return undefined;
-  const status = State.ExitCode || life.lastExitStatus;
+  return loopReasonOf(life);
+}
+
+/** The failure of a running server whose previous run was never healthy. Such a loop can be too slow to count as one. */
+export function failedStartsOf(life: Life): Reason | undefined {
+  const { RestartCount = 0, State } = life.container;
+  const hasFailedStart = RestartCount - (life.healthyRestarts ?? RestartCount) > 1;
+  return hasFailedStart && State.Status === "running" && life.apps.length > 0 ? loopReasonOf(life) : undefined;
+}
+
+function loopReasonOf({ container: { State }, lastExitStatus }: Life): Reason {
+  const status = State.ExitCode || lastExitStatus;
   const output = status === undefined ? "" : `it ${describeExit(status, State.OOMKilled === true)}`;
   return { cause: LOOP_CAUSE, output };
 }

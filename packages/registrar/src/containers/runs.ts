@@ -15,6 +15,8 @@ export const KILLED_STATUS = 128 + SIGKILL;
 const STOP_STATUSES = [128 + SIGINT, KILLED_STATUS, 128 + SIGTERM];
 /** Docker reports this status for a container that died with its engine, as in a power failure. */
 const LOST_STATUS = 255;
+/** With `--health-on-failure=kill`, Podman kills a container within this time of finding it unhealthy. */
+const HEALTH_KILL_MS = 3000;
 /** Podman also records these errors, which answer a stop or a signal for a container that is not running. */
 const HARMLESS_ERROR = /container state improper|container is stopped/;
 const REALTIME: Readonly<Record<string, number>> = { RTMIN: 34, RTMAX: 64 };
@@ -26,7 +28,7 @@ export interface Run {
   readonly events: readonly RunEvent[];
   /** Whether an inspection has shown that the engine was stopping the run. */
   readonly wasStopping?: boolean;
-  /** Whether the host has rebooted since the registrar last saw the run, which was still going then. */
+  /** Whether the host has begun to shut down since the registrar last saw the run, which was still going then. */
   readonly hasRebooted?: boolean;
   /** When the engine failed to start the next run. */
   readonly startFailedAtMs?: number | undefined;
@@ -43,7 +45,8 @@ export interface Ending extends Reason {
 /** Events can arrive late or twice, so only their times say which run they belong to. */
 export function withEvent<T extends Run>(run: T, { kind, atMs, value }: RunEvent, { State }: Container): T {
   const isSame = (it: RunEvent): boolean => it.kind === kind && (kind !== "signal" || it.value === value);
-  if (atMs < msOf(State.StartedAt) || run.events.some((it) => isSame(it) && it.atMs > atMs)) return run;
+  const startMs = Math.max(msOf(State.StartedAt), kind === "signal" ? (eventOf(run, "start")?.atMs ?? 0) : 0);
+  if (atMs < startMs || run.events.some((it) => isSame(it) && it.atMs > atMs)) return run;
   const kept = run.events.filter((it) => !isSame(it) && (kind !== "start" || it.atMs > atMs));
   return { ...run, events: [...kept, { kind, atMs, value }] };
 }
@@ -98,6 +101,12 @@ export function endingOf(run: Run, container: Container, isPodman: boolean): End
     return { kind: "crash", atMs: run.startFailedAtMs, cause: "the container could not be started", output: error };
   if (!hasExited(container)) return undefined;
   const exit = { atMs: msOf(FinishedAt), status, output: "" };
+  const unhealthyMs = eventOf(run, "unhealthy")?.atMs ?? -Infinity;
+  if (status === KILLED_STATUS && exit.atMs - unhealthyMs <= HEALTH_KILL_MS)
+    return { ...exit, kind: "crash", cause: "the container was killed, because its HEALTHCHECK failed" };
+  // Podman shows the status 0, and no time, for an exit that it has not seen.
+  if (run.hasRebooted === true && status === 0 && exit.atMs === 0)
+    return { ...exit, kind: "unclear", cause: "the container ended when its host went down" };
   if (wasAskedToStop(run, container))
     return { ...exit, kind: "stop", cause: `the container was stopped, and exited with status ${status}` };
   const cause = `the container ${describeExit(status, OOMKilled && status !== 0)}`;

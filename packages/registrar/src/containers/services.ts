@@ -124,6 +124,7 @@ function buildService(
     ...service,
     checks: [...service.checks, ...extraChecks],
     ...stateOf(container),
+    failedStarts: container.failedStarts,
     container: { name: nameOf(container), image: container.Config.Image ?? "", unit: labels[UNIT_LABEL] },
     isUnreachable: place === undefined && !isAddressLost,
     run: container.State.StartedAt,

@@ -1,6 +1,6 @@
 /**
  * Decides which crashes are failures of an app on this host, and which container ends each of them. A failure outlives
- * its container. It passes to a successor that crashes too, so that a loop of fresh containers remains one failure.
+ * its container. If that is removed, the failure passes to a successor that crashes too, so that a loop of fresh containers remains one failure.
  */
 import { nameOf, UNIT_LABEL } from "./container.js";
 import { isRemovedAutomatically, type Life, LOOP_LENGTH, startMs, STEADY_AFTER_MS } from "./lives.js";
@@ -23,13 +23,16 @@ export function settleSuccessions(all: readonly Known[], nowMs: number): void {
   for (const it of all.toSorted((a, b) => startMs(a.life) - startMs(b.life))) {
     const { life, ending } = it;
     if (ending?.kind === "crash") {
-      if (life.apps.length === 0) continue;
-      if (life.freeSinceMs !== undefined) takeOver(it, ending, all, nowMs);
+      if (appsOf(life).length === 0) continue;
+      if (life.run.crashesInRow === undefined) takeOver(it, ending, all, nowMs);
       if (it.life.run.isCounted !== true && hasAppServed(life, ending.atMs, all))
         it.life = { ...it.life, run: { ...it.life.run, isCounted: true } };
     } else if (ending !== undefined) {
       it.life = { ...life, freeSinceMs: life.freeSinceMs ?? ending.atMs };
     } else if (life.freeSinceMs !== undefined && nowMs >= steadyAtMs(life)) {
+      // Failed deploys never added capacity, so one successor ends them all, as well as one other failure.
+      const attempts = replaceableBy(it, all).filter((other) => isFailedDeploy(other.life));
+      for (const attempt of attempts) markReplaced(attempt);
       replaceOne(it, all);
     }
   }
@@ -41,9 +44,12 @@ export function steadyAtMs({ run }: Life): number {
 
 function takeOver(successor: Known, { atMs }: Ending, all: readonly Known[], nowMs: number): void {
   const { life } = successor;
-  // Each systemd unit keeps its own failure, because fixing one unit says nothing about another.
-  const others = all.filter((it) => [undefined, unitOf(life)].includes(unitOf(it.life)));
-  const replaced = replaceOne(successor, others);
+  // A container that still exists keeps its own failure. So does each unit, because fixing one says nothing of another.
+  const removed = all.filter(
+    (it) => it.life.removedAtMs !== undefined && [undefined, unitOf(life)].includes(unitOf(it.life)),
+  );
+  const replaced = life.freeSinceMs === undefined ? undefined : replaceOne(successor, removed);
+  successor.life = { ...(replaced === undefined ? life : successor.life), run: { ...life.run, crashesInRow: 1 } };
   if (replaced?.ending?.kind !== "crash") return;
   const isQuick = atMs - startMs(life) < STEADY_AFTER_MS && startMs(life) - replaced.ending.atMs <= LOOP_PAUSE_MAX_MS;
   const crashesInRow = isQuick ? (replaced.life.run.crashesInRow ?? 1) + 1 : 1;
@@ -52,25 +58,38 @@ function takeOver(successor: Known, { atMs }: Ending, all: readonly Known[], now
   successor.life = { ...successor.life, run: { ...life.run, crashesInRow, isCounted } };
 }
 
-/**
- * A successor is new, or was idle at the time of the crash, as in a rollback. It replaces only one container, and none
- * that crashed after its own start, so that a healthy replica does not hide the failure of another. For the same reason,
- * it continues where an earlier container with its name left off.
- */
+/** A successor replaces only one container, so that a healthy replica does not hide the failure of another. */
 function replaceOne(successor: Known, all: readonly Known[]): Known | undefined {
-  const { life } = successor;
-  const apps = appsOf(life);
-  const earlier = all.filter((it) => it !== successor && appsOf(it.life).some((app) => apps.includes(app)));
-  const namesakes = earlier.filter((it) => isNamesake(it.life, life) && startMs(it.life) <= startMs(life));
-  const freeSinceMs = Math.max(life.freeSinceMs ?? 0, ...namesakes.map((it) => it.life.freeSinceMs ?? endMs(it)));
-  const open = earlier.filter((it) => isOpen(it) && freeSinceMs <= endMs(it) && endMs(it) <= startMs(life));
+  const open = replaceableBy(successor, all);
   const replaced =
-    namesakes.find(isOpen) ??
+    open.find((it) => isNamesake(it.life, successor.life)) ??
     open.find((it) => it.ending?.kind === "crash" && counts(it.life) && !isDismissed(it.life)) ??
     open.at(-1);
-  successor.life = { ...life, freeSinceMs: undefined };
-  if (replaced !== undefined) replaced.life = { ...replaced.life, run: { ...replaced.life.run, isReplaced: true } };
+  successor.life = { ...successor.life, freeSinceMs: undefined };
+  if (replaced !== undefined) markReplaced(replaced);
   return replaced;
+}
+
+/**
+ * A successor is new, or was idle at the time of the crash, as in a rollback. It replaces no container that crashed after
+ * its own start. A fresh container continues where the earlier ones with its name left off.
+ */
+function replaceableBy(successor: Known, all: readonly Known[]): Known[] {
+  const { life } = successor;
+  const apps = appsOf(life);
+  const others = all.filter((it) => it !== successor && appsOf(it.life).some((app) => apps.includes(app)));
+  const namesakes = others.filter((it) => isNamesake(it.life, life) && startMs(it.life) <= startMs(life));
+  const freeSinceMs = Math.max(life.freeSinceMs ?? 0, ...namesakes.map((it) => it.life.freeSinceMs ?? endMs(it)));
+  const isInGap = (it: Known): boolean => freeSinceMs <= endMs(it) && endMs(it) <= startMs(life);
+  return others.filter((it) => isOpen(it) && (namesakes.includes(it) || isInGap(it)));
+}
+
+function markReplaced(known: Known): void {
+  known.life = { ...known.life, run: { ...known.life.run, isReplaced: true } };
+}
+
+function isFailedDeploy({ served, removedAtMs }: Life): boolean {
+  return served.length === 0 && removedAtMs === undefined;
 }
 
 /** Whether the container's crash is a failure now. */

@@ -72,6 +72,11 @@ export class SimulatedEngine {
     this.#emit(name, "signal", this.isPodman ? undefined : signal);
   }
 
+  findUnhealthy(name: string): void {
+    this.setState(name, { Health: { Status: "unhealthy" } });
+    if (this.isPodman) this.#emit(name, "unhealthy");
+  }
+
   beginStop(name: string): void {
     if (this.isPodman) this.setState(name, { Status: "stopping", StoppedByUser: true });
     else this.signal(name, 15);

@@ -168,7 +168,10 @@ function remedyFor(fault: MachineFault): NextStep {
   if (cause === "drained" && worker !== undefined)
     return { advice: endDrain, command: `patina workers resume ${shellWord(worker)} --region ${region}` };
   if (cause === "registrar-down")
-    return { ...CHECK_FLEET, advice: "Start the registrar or scheduler that this command names." };
+    return {
+      ...CHECK_FLEET,
+      advice: "Start or repair the registrar, container engine or scheduler that this command names.",
+    };
   if (cause === "failed-check") return { advice: adviceOnFailure(fault) };
   if (cause === "invalid-address") return { advice: "Write each machine's address as HOST or HOST:PORT." };
   return CHECK_FLEET;
@@ -180,7 +183,9 @@ function adviceOnFailure({ status, container, worker }: MachineFault): string {
     return "Fix the service or its health check. Traffic returns as soon as the check passes.";
   const { name, unit } = container;
   const subject = unit === undefined ? `the container ${name}` : `the unit ${unit}`;
-  return printable(`Read the logs of ${subject}${worker === undefined ? "" : ` on ${worker}`}, and fix or replace it.`);
+  return printable(
+    `Find out why ${subject} is failing${worker === undefined ? "" : ` on ${worker}`}, and fix or replace it.`,
+  );
 }
 
 function faultText({ region, cause, status }: MachineFault): string {

@@ -43,6 +43,10 @@ function recordsErrors({ program, software }: PackagedEngine): string | undefine
   return isSilent ? "Podman 4.3 does not record why a start has failed" : undefined;
 }
 
+function recordsHealthKills({ software }: PackagedEngine): string | undefined {
+  return software.suite === "bookworm" ? "Podman 4.3 kills a container that its events still call healthy" : undefined;
+}
+
 function recordsMissingMounts({ program }: PackagedEngine): string | undefined {
   return program === "docker" ? "`docker start` rejects a missing mount without recording anything" : undefined;
 }
@@ -192,7 +196,7 @@ const CRASHES: readonly Situation[] = [
     ["a loop of fresh containers", order("v1", "/busybox sleep 1; exit 3"), lasting(failing(/exited with status 3/))],
     ["the end of the loop", order("v1", "serve"), serving("v1")],
   ] },
-  { name: "a Quadlet that Podman kills when it is unhealthy", whyNot: onlyPodman, steps: [
+  { name: "a Quadlet that Podman kills when it is unhealthy", whyNot: (engine) => onlyPodman(engine) ?? recordsHealthKills(engine), steps: [
     ["a unit", quadlet("v1", "no", KILLED_IF_UNHEALTHY), serving("v1")],
     ["a kill", inTurn((site) => site.setPage("v1", false), exited("v1")), lasting(failing(/was killed, because its HEALTHCHECK failed/))],
   ] },

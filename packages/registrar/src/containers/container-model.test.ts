@@ -403,6 +403,10 @@ describe("under Podman", () => {
     killAfter(10, "b");
     const killed = "FAILING the container was killed, because its HEALTHCHECK failed";
     expect(rows()).toEqual([killed, "the container exited with status 137"]);
+    serve("c", { app: "c", ...QUADLET });
+    engine.findUnhealthy("c");
+    engine.remove("c");
+    expect(rows(60).at(-1)).toBe(killed);
   });
 
   test("an exit during the host's shutdown is no failure, and ends no earlier one", () => {

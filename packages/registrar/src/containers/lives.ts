@@ -12,8 +12,10 @@ import {
   eventOf,
   hasExited,
   hasStartError,
+  KILLED_STATUS,
   type Run,
   runAfter,
+  wasJustUnhealthy,
   withEvent,
 } from "./runs.js";
 
@@ -136,7 +138,9 @@ export function afterChecks(life: Life, apps: readonly string[], nowMs: number):
 /** The container as an inspection would show it now. For a removed container, only its events can tell. */
 export function latest({ container, run, removedAtMs }: Life): Container {
   if (removedAtMs === undefined) return container;
-  const exit = eventOf(run, "exit");
+  // Podman 5.8 sends no exit event for a container that it kills as unhealthy.
+  const kill = wasJustUnhealthy(run, removedAtMs) ? { value: KILLED_STATUS, atMs: removedAtMs } : undefined;
+  const exit = eventOf(run, "exit") ?? kill;
   if (exit?.value === undefined)
     return hasExited(container) ? container : { ...container, State: { ...container.State, Status: "removed" } };
   const OOMKilled = container.State.OOMKilled === true || eventOf(run, "oom") !== undefined;

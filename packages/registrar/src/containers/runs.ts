@@ -101,8 +101,7 @@ export function endingOf(run: Run, container: Container, isPodman: boolean): End
     return { kind: "crash", atMs: run.startFailedAtMs, cause: "the container could not be started", output: error };
   if (!hasExited(container)) return undefined;
   const exit = { atMs: msOf(FinishedAt), status, output: "" };
-  const unhealthyMs = eventOf(run, "unhealthy")?.atMs ?? -Infinity;
-  if (status === KILLED_STATUS && exit.atMs - unhealthyMs <= HEALTH_KILL_MS)
+  if (status === KILLED_STATUS && wasJustUnhealthy(run, exit.atMs))
     return { ...exit, kind: "crash", cause: "the container was killed, because its HEALTHCHECK failed" };
   // Podman shows the status 0, and no time, for an exit that it has not seen.
   if (run.hasRebooted === true && status === 0 && exit.atMs === 0)
@@ -112,6 +111,10 @@ export function endingOf(run: Run, container: Container, isPodman: boolean): End
   const cause = `the container ${describeExit(status, OOMKilled && status !== 0)}`;
   if (status === 0) return { ...exit, kind: "success", cause };
   return { ...exit, kind: mayHaveBeenStopped(run, container, isPodman) ? "unclear" : "crash", cause };
+}
+
+export function wasJustUnhealthy(run: Run, atMs: number): boolean {
+  return atMs - (eventOf(run, "unhealthy")?.atMs ?? -Infinity) <= HEALTH_KILL_MS;
 }
 
 export function describeExit(status: number, isOutOfMemory: boolean): string {

@@ -3,11 +3,11 @@
  * release. After each step, real requests, the lookups, `status`, the alert rules and the dashboard must agree. They
  * must do so again after a restart of the registrar.
  */
-import { needsAll, skipEvenInCi, thisPartOf } from "@patina/base/testing";
+import { needsAll, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts, PACKAGED_ENGINES, seconds, succeeds, until } from "@patina/testkit";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { ContainerSite } from "../testing/container-site.js";
-import { onlyDocker, onlyPodman, type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.js";
+import { type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.js";
 import { expectAgreement, expectOnDashboard, type Finding, SOON, VIEWS_NEED } from "../testing/shop-views.js";
 
 const NEEDS = needsAll(needsSystemdHosts(), VIEWS_NEED);
@@ -145,6 +145,8 @@ for (const engine of thisPartOf(PACKAGED_ENGINES)) {
     beforeAll(async () => {
       site = await ContainerSite.start(engine);
       console.log(`${engine.software.suite} has ${engine.program} ${site.version}`);
+      for (const { name, whyNot } of SITUATIONS)
+        if (whyNot?.(engine) !== undefined) console.log(`left out: ${name} (${whyNot(engine)})`);
       return site.stop;
     });
     beforeEach(async ({ onTestFailed }) => {
@@ -154,12 +156,11 @@ for (const engine of thisPartOf(PACKAGED_ENGINES)) {
       await expectAgreement(site.views, "the beginning", { serving: [] });
     });
 
-    for (const situation of SITUATIONS) {
-      const options = { ...LONG, ...skipEvenInCi(situation.whyNot?.(engine)) };
-      test(situation.name, options, async () => expectSituation(situation));
-    }
-    test("a Quadlet that serves between its crashes", skipEvenInCi(onlyPodman(engine)), expectFlappingToShow);
-    test("traffic returns after Docker's restart", skipEvenInCi(onlyDocker(engine)), expectTrafficAfterRestart);
+    // A skipped test would mean that this computer lacks something, and the part would not count as passed.
+    for (const situation of SITUATIONS.filter((it) => it.whyNot?.(engine) === undefined))
+      test(situation.name, LONG, async () => expectSituation(situation));
+    if (engine.program === "podman") test("a Quadlet that serves between its crashes", expectFlappingToShow);
+    else test("traffic returns after Docker's restart", expectTrafficAfterRestart);
     test("a container that changes its address", expectAddressToFollow);
     test("a drained reboot", LONG, expectQuietReboot);
     test("a Compose service whose name another project uses in the region", expectClashToShow);

@@ -30,11 +30,11 @@ const failing = (failure: RegExp, ...names: string[]): Outcome => ({ serving: na
 const starting = (failure: RegExp, ...names: string[]): Outcome => ({ serving: names, failure, isStarting: true });
 const lasting = (outcome: Outcome): Outcome => ({ ...outcome, mustLast: true });
 
-export function onlyPodman({ program }: PackagedEngine): string | undefined {
+function onlyPodman({ program }: PackagedEngine): string | undefined {
   return program === "podman" ? undefined : "only Podman has Quadlet";
 }
 
-export function onlyDocker({ program }: PackagedEngine): string | undefined {
+function onlyDocker({ program }: PackagedEngine): string | undefined {
   return program === "docker" ? undefined : "Podman's containers do not depend on a daemon";
 }
 

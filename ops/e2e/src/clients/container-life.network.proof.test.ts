@@ -157,10 +157,11 @@ for (const engine of thisPartOf(PACKAGED_ENGINES)) {
     });
 
     // A skipped test would mean that this computer lacks something, and the part would not count as passed.
+    const onlyUnder = (program: string): string[] => [engine.program].filter((it) => it === program);
     for (const situation of SITUATIONS.filter((it) => it.whyNot?.(engine) === undefined))
       test(situation.name, LONG, async () => expectSituation(situation));
-    if (engine.program === "podman") test("a Quadlet that serves between its crashes", expectFlappingToShow);
-    else test("traffic returns after Docker's restart", expectTrafficAfterRestart);
+    test.for(onlyUnder("podman"))("a Quadlet that serves between its crashes", expectFlappingToShow);
+    test.for(onlyUnder("docker"))("traffic returns after Docker's restart", expectTrafficAfterRestart);
     test("a container that changes its address", expectAddressToFollow);
     test("a drained reboot", LONG, expectQuietReboot);
     test("a Compose service whose name another project uses in the region", expectClashToShow);

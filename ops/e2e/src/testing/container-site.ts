@@ -8,6 +8,7 @@ import {
   type PackagedEngine,
   runPatina,
   setUpEngine,
+  succeeds,
   type SystemdHost,
   SystemdHosts,
   until,
@@ -24,6 +25,8 @@ const IMAGE = "localhost/tiny";
 const QUICK_CHECK = "http:/ every=500ms timeout=5s";
 const HOST_NAME = "worker.test";
 const REGISTRAR = "patina-register@iad";
+/** A host's boot id is only mounted over this computer's, and Debian 12 drops that mount for these options. */
+const OWN_BOOT_ID = String.raw`[Service]\nProtectKernelTunables=no\nProtectControlGroups=no\n`;
 const [FIRST_PORT, DNS_PORT, CONSUL_PORT] = [7001, 8600, 8501];
 
 export interface ContainerOptions {
@@ -208,9 +211,10 @@ Volume=/srv/${name}:/own\nEnvironment=STOP_STATUS=1\nLabel=patina.app=shop "pati
         await this.host.run(`systemctl stop ${unit}
           rm -f /etc/containers/systemd/${unit}.container /etc/systemd/system/{,*.wants/}${unit}.service
           systemctl daemon-reload`);
-      await this.host
-        .run(`${program} ps --all --quiet | xargs -r ${program} rm --force ${this.isDocker ? "" : "--time=0"}
-        rm -rf /srv/* /var/lib/patina-register/*
+      // Podman 4.3 fails to remove a container that is just exiting.
+      const removeAll = `${program} ps --all --quiet | xargs -r ${program} rm --force ${this.isDocker ? "" : "--time=0"}`;
+      await until("all containers are removed", async () => succeeds(this.host.run(removeAll)), SOON.timeout);
+      await this.host.run(`rm -rf /srv/* /var/lib/patina-register/*
         echo 'REGISTER_FLAGS="${registerFlags(this.#socket)} ${moreFlags}"' >/etc/patina/iad.register.env`);
     });
     this.#units = [];
@@ -259,6 +263,8 @@ async function joinFleet(hosts: SystemdHosts, dir: string, flags: string): Promi
   await host.run(String.raw`echo 127.0.1.1 ${HOST_NAME} >>/etc/hosts
     mkdir -p /etc/patina
     printf '[consul]\naddress = "${host.ip}:${CONSUL_PORT}"\nanonymous = "read"\n' >/etc/patina/iad.local.toml
+    mkdir /etc/systemd/system/${REGISTRAR}.service.d
+    printf '${OWN_BOOT_ID}' >/etc/systemd/system/${REGISTRAR}.service.d/boot.conf
     patina join ${hosts.share(bundle)} --register '${flags}'`);
   return { ...env, PATINA_FLEET: fleet };
 }

@@ -11,14 +11,8 @@ import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { pc } from "../../colours.js";
 import { note } from "../../output.js";
-import {
-  deliveriesFor,
-  deliverOverSsh,
-  distributeBundles,
-  packageInstallStep,
-  prepareAndJoin,
-  type SshFlags,
-} from "./delivery.js";
+import { installStep, readDebianFile } from "./debian-package.js";
+import { deliveriesFor, deliverOverSsh, distributeBundles, prepareAndJoin, type SshFlags } from "./delivery.js";
 import { admitToDelivery } from "./revoked-neighbour.js";
 
 interface AddFlags extends SshFlags {
@@ -32,12 +26,15 @@ interface AddFlags extends SshFlags {
   readonly days?: number;
 }
 
+const PACKAGE_HINT = "Name Patina's .deb file. On hosts without apt, install Patina yourself, and leave out --install.";
+
 export async function addHost(cluster: string, name: string, flags: AddFlags): Promise<void> {
   const { dir, address, out = `${name}.machine` } = flags;
   checkAddressAndName(address, name);
   const fleet = new FleetDir(dir);
   const plan = fleet.read(cluster);
-  const preparation = flags.install === undefined ? undefined : packageInstallStep(flags.install);
+  const preparation =
+    flags.install === undefined ? undefined : installStep(readDebianFile(flags.install, "--install", PACKAGE_HINT));
 
   const isThisHost = (host: FleetHost): boolean => host.cluster === cluster && host.name === name;
   const previousEntry = plan.machines.find(isThisHost);

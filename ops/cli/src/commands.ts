@@ -116,7 +116,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   },
   "Install on your hosts:": {
     fleet: {
-      description: "set up a fleet, and manage its CAs and join bundles",
+      description: "set up and upgrade a fleet, and manage its CAs and join bundles",
       load: async () => (await import("./commands/fleet/fleet.js")).addFleet,
     },
     join: {

@@ -219,6 +219,12 @@ export const ERRORS = {
   "disk-full": { http: 507, exit: EXIT.failed,
     means: "The disk has no room for the database or for a copy of it.",
     remedy: "Free space on the disk that the message names." },
+  "upgrade-refused": { http: 409, exit: EXIT.conflict,
+    means: "Installing the package would skip a release, disturb a restore, stop a cluster's last healthy agent, or lose a setting.",
+    remedy: "Remove the obstacle that the message names, and run `patina fleet upgrade PACKAGE` again." },
+  "upgrade-failed": { http: 500, exit: EXIT.failed,
+    means: "A host could not install the package, or its agent or registrar did not become ready. The upgrade stopped there.",
+    remedy: "Fix the cause and repeat the command, or run it with the previous package to go back." },
   // Stored data or its storage is damaged or unavailable.
   "checkpoint-damaged": { http: 422, exit: EXIT.findings,
     means: "One of the checkpoint's objects is missing or was modified, or the checkpoint's rows do not match its digest.",

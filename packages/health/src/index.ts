@@ -43,7 +43,7 @@ export {
 export { findingsForPeople, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { agentsBeforeLocalApps, localAppFindings, localAppsCommand } from "./local-app-findings.js";
-export { isSupported } from "./releases.js";
+export { FIRST_WITH_LOCAL_APPS, isAtLeast, isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
 export { routerHostsAmong } from "./router-placement.js";
 export { trafficOfHost, type WorkerTraffic } from "./traffic.js";

@@ -27,7 +27,7 @@ export { ensureStartedSettings, settingsBeforeReload } from "./hosts/started-set
 export { watchStart } from "./hosts/start-watch.js";
 export { createUser, giveRouterOwnUser } from "./hosts/create-users.js";
 export { hasSystemd, startService, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";
-export { unitsOf } from "./hosts/units.js";
+export { agentServiceOf, unitsOf } from "./hosts/units.js";
 export { home, PROGRAMS } from "./programs.js";
 export {
   type AuthorityDir,

@@ -30,7 +30,7 @@ Actions:
   Rows          undo, import, replay, dismiss, discard, rewrite, claim, delete, abandon, release
   Schemas       schema, drop
   Traffic       drain, resume, shutdown, boot, switch, local-apps
-  Hosts         remove, evict, adopt, auto-remove
+  Hosts         remove, evict, adopt, auto-remove, upgrade
   Regions       transfer, split, forget, retire, withdraw
   Credentials   issue, extend, revoke, enrol, rotate
   Stores        prune, rotate-key, move-store

@@ -22,6 +22,7 @@ const GUESSES: Readonly<Record<string, string>> = {
   query: "sql select machines",
   ui: "top web dashboard",
   "fleet init": "install setup",
+  "fleet upgrade PACKAGE": "upgrade downgrade",
   dev: "start up",
 };
 const SHOWN_MAX = 4;

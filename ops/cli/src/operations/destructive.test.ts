@@ -6,6 +6,8 @@ import { programFor } from "../program.js";
 
 /** The test that runs each destructive command on a fleet. */
 const TABLE = new URL("../../../e2e/src/commands/destructive.slow.test.ts", import.meta.url);
+/** These need hosts with SSH and systemd, so a proof runs them instead: `setup/fleet-upgrade.proof.test.ts`. */
+const IN_PROOFS = ["fleet upgrade"];
 
 function below(command: Command, path: readonly string[]): [string, Command][] {
   return command.commands.flatMap((it) => [[[...path, it.name()].join(" "), it], ...below(it, [...path, it.name()])]);
@@ -18,6 +20,6 @@ function has({ options }: Command, flag: string): boolean {
 test("each command that takes --yes is in the table of the fleet test, and takes --dry-run and --reason", async () => {
   const found = below(await programFor(undefined), []).filter(([, command]) => has(command, "--yes"));
   const cases = [...readFileSync(TABLE, "utf8").matchAll(/(?:command: |restoring\()"([^"]+)"/g)].map(([, it]) => it);
-  expect(found.map(([path]) => path).sort()).toEqual(cases.sort());
+  expect(found.map(([path]) => path).sort()).toEqual([...cases, ...IN_PROOFS].sort());
   expect(found.filter(([, it]) => !has(it, "--dry-run") || !has(it, "--reason"))).toEqual([]);
 });

@@ -31,7 +31,7 @@ export function withSsh(command: Command): Command {
     );
 }
 
-function userName(text: string): string {
+export function userName(text: string): string {
   if (text.trim() === "") throw new InvalidArgumentError("Write the name of a user, such as admin.");
   return text;
 }

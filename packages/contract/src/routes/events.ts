@@ -32,6 +32,7 @@ const REPORTED = [
   "rotate",
   "rotate-key",
   "move-store",
+  "upgrade",
 ] as const;
 
 export type ReportedAction = (typeof REPORTED)[number];

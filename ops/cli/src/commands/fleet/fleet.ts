@@ -26,6 +26,7 @@ import { removeHost } from "./remove.js";
 import { addRegionForget } from "./retire-region.js";
 import { printSettings } from "./settings.js";
 import { withKeyOptions } from "./store-key.js";
+import { addUpgrade } from "./upgrade/upgrade.js";
 
 const TOKEN_MS = 90 * 86_400_000;
 
@@ -44,6 +45,7 @@ export function addFleet(program: Command): void {
     .addOption(outputOption())
     .action(printSettings);
   addKeyCommands(fleet);
+  addUpgrade(fleet);
   addSetStore(fleet);
   addMoveStore(fleet);
   addRegionForget(fleet, "retire");

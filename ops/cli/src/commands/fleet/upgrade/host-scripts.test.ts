@@ -1,0 +1,57 @@
+/** How the output of the scripts is read. `fleet-upgrade.proof.test.ts` runs the scripts themselves. */
+import { expect, test } from "vitest";
+import { hostStateIn, rejectionsIn } from "./host-scripts.js";
+
+const INSPECTED = `Welcome to this host
+status=installed
+version=0.7.0-1
+architecture=amd64
+build=abc
+program=/usr/lib/patina/releases/new/node
+agent.MainPID=12
+agent.NRestarts=0
+agent.ActiveState=active
+agent.UnitFileState=enabled
+agent.program=/usr/lib/patina/releases/old/node
+agent.started=1000
+registrar.MainPID=0
+registrar.NRestarts=4
+registrar.ActiveState=activating
+registrar.UnitFileState=disabled
+registrar.program=
+registrar.started=
+now=1500
+`;
+
+test("a host's state tells the installed package from the running one", () => {
+  expect(hostStateIn(INSPECTED)).toEqual({
+    installed: { version: "0.7.0", architecture: "amd64", build: "abc" },
+    agent: { isEnabled: true, activity: "active", process: { isOfInstalledPackage: false, ageMs: 5000 }, restarts: 0 },
+    registrar: { isEnabled: false, activity: "changing", process: undefined, restarts: 4 },
+  });
+});
+
+test("a half-installed package has no build, and a removed one does not count", () => {
+  const installed = (status: string): unknown => hostStateIn(INSPECTED.replace("=installed", `=${status}`)).installed;
+  expect(installed("half-configured")).toMatchObject({ version: "0.7.0", build: undefined });
+  expect(installed("config-files")).toBeUndefined();
+  expect(hostStateIn("").installed).toBeUndefined();
+});
+
+test("only problems that depend on the release are rejections", () => {
+  const findings = [
+    { what: "configuration", level: "problem", text: "unknown key" },
+    { what: "schema", level: "note", text: "unusual" },
+    { what: "peers", level: "problem", text: "no such host" },
+  ];
+  const output = `\n@@ /etc/patina/iad.toml 1\na warning\n${JSON.stringify({ ok: false, findings }, undefined, 2)}\n
+@@ /etc/patina/iad.register.env 1\nbad-request: --register: unknown option '--later'\n
+@@ /etc/patina/fra.register.env 1\nbad-request: --register: the flags cannot have quotes, backslashes or $\n`;
+  expect(rejectionsIn(output)).toEqual(["unknown key", "/etc/patina/iad.register.env: unknown option '--later'"]);
+});
+
+test("a check that crashes is not taken for consent", () => {
+  expect(rejectionsIn("\n@@ /etc/patina/iad.toml 1\nError: cannot find module\n")).toEqual([
+    "the package's command could not check /etc/patina/iad.toml: Error: cannot find module",
+  ]);
+});

@@ -1,0 +1,78 @@
+/** What keeps an upgrade or a downgrade from going on. */
+import { must } from "@patina/base";
+import { expect, test } from "vitest";
+import { agentOf, clustersOf, CRASHING, DISABLED, NEW, OLD, packageOf } from "../../../testing/upgrade-states.js";
+import { type Agent, type Member, turnsFor } from "./plan.js";
+import {
+  areNeighbours,
+  combined,
+  ignoredLocalApps,
+  lastHealthyAgent,
+  rejectedSettings,
+  skippedRelease,
+  unfinishedRestore,
+} from "./refusals.js";
+
+test.each([
+  ["0.6.0", "0.6.9", true],
+  ["0.6.3", "0.7.0", true],
+  ["0.9.0", "0.10.1", true],
+  ["0.12.0", "1.0.0", true],
+  ["0.5.0", "0.7.0", false],
+  ["0.12.0", "1.1.0", false],
+  ["1.0.0", "3.0.0", false],
+])("%s and %s may run together: %s", (one, other, expected) => {
+  expect([areNeighbours(one, other), areNeighbours(other, one)]).toEqual([expected, expected]);
+});
+
+test("no release may be skipped by an installed package, a running agent or a skipped one", () => {
+  const stopped = agentOf("iad-1", { installed: packageOf("0.5.0"), agent: DISABLED });
+  const notRestarted = agentOf("iad-2", {}, { readiness: { ready: true, version: "0.5.0" } });
+  const agents = [stopped, notRestarted, agentOf("iad-3")];
+  const clusters = clustersOf(agents, { name: "enrolled", readiness: { ready: true, version: "0.4.0" } });
+  expect(skippedRelease(agents, clusters, NEW)?.message).toMatch(
+    /iad-1 \(0.5.0\), iad-2 \(0.5.0\).* enrolled \(0.4.0\)$/,
+  );
+  expect(skippedRelease(agents, clustersOf(agents), OLD)).toBeUndefined();
+});
+
+test("a restore in any cluster is an obstacle", () => {
+  const clusters = clustersOf([agentOf("iad-1"), agentOf("fra-1")]);
+  expect(unfinishedRestore(clusters)).toBeUndefined();
+  const restoring = clusters.map((it) => ({ ...it, isRestoring: it.cluster === "fra" }));
+  expect(unfinishedRestore(restoring)?.message).toBe("a restore of fra is unfinished");
+});
+
+function obstacle(agents: readonly Agent[], ...skipped: Member[]): string | undefined {
+  const clusters = clustersOf(agents, ...skipped);
+  return lastHealthyAgent(turnsFor(agents, clusters, NEW), must(clusters[0], "a cluster"))?.message;
+}
+
+test("the last healthy agent is not restarted while others are down", () => {
+  const message = "iad-1 is the last healthy agent of iad, because these are down: iad-2";
+  expect(obstacle([agentOf("iad-1")], { name: "iad-2", readiness: undefined })).toBe(message);
+  expect(obstacle([agentOf("iad-1"), agentOf("iad-2", { agent: DISABLED })])).toBe(message);
+});
+
+test("it is restarted if it is the only agent, or if another one is ready by then", () => {
+  expect(obstacle([agentOf("iad-1")])).toBeUndefined();
+  expect(obstacle([agentOf("iad-1")], { name: "enrolled", readiness: { ready: true } })).toBeUndefined();
+  expect(obstacle([agentOf("iad-1"), agentOf("iad-2", { agent: CRASHING })])).toBeUndefined();
+  expect(obstacle(["iad-1", "iad-2"].map((name) => agentOf(name, { agent: CRASHING })))).toBeUndefined();
+});
+
+test("running agents are not taken for failed ones because the workstation cannot reach them", () => {
+  const agents = ["iad-1", "iad-2"].map((name) => agentOf(name, {}, { readiness: undefined }));
+  expect(obstacle(agents)).toContain("iad-1 is running, but");
+});
+
+test("a downgrade names all that must be removed first", () => {
+  const rejections = [{ address: "iad-1.internal", text: "iad.local.toml:1: unknown key later" }];
+  const error = combined([rejectedSettings(rejections, OLD), ignoredLocalApps(["db", "*-cache", "db"], OLD)]);
+  expect(error).toMatchObject({ code: "upgrade-refused" });
+  expect(error?.message).toMatch(/iad-1.internal: iad.local.toml:1: unknown key later\n0.6.0 ignores local apps/);
+  expect(error?.hint).toContain("`patina apps local remove '*-cache' db`");
+  expect(
+    combined([rejectedSettings([], OLD), ignoredLocalApps([], OLD), ignoredLocalApps(["db"], NEW)]),
+  ).toBeUndefined();
+});

@@ -1,0 +1,109 @@
+/** Decides when `patina fleet upgrade` must not go on. Each function returns the error to throw, or undefined. */
+import { AppError } from "@patina/base";
+import { FIRST_WITH_LOCAL_APPS, isAtLeast, localAppsCommand, shortList } from "@patina/health";
+import type { PackageIdentity } from "../debian-package.js";
+import { type Agent, type ClusterState, isReady, mayBeServing, peersOf, type Turn, versionsOf } from "./plan.js";
+
+/** Something in a host's configuration that the package's own programs reject. */
+export interface Rejection {
+  readonly address: string;
+  readonly text: string;
+}
+
+function refusal(message: string, hint: string): AppError {
+  return new AppError("upgrade-refused", message, { hint });
+}
+
+/** Patch versions belong to one release. The first release of a major version is taken to follow any of the last. */
+export function areNeighbours(one: string, other: string): boolean {
+  const [older, newer] = isAtLeast(one, other) ? [other, one] : [one, other];
+  const [major = 0, minor = 0] = older.split(".").map(Number);
+  const [nextMajor = 0, nextMinor = 0] = newer.split(".").map(Number);
+  return nextMajor === major ? nextMinor - minor <= 1 : nextMajor === major + 1 && nextMinor === 0;
+}
+
+/** The agents that the command skips count too, because they would run beside the package. */
+export function skippedRelease(
+  agents: readonly Agent[],
+  clusters: readonly ClusterState[],
+  { version }: PackageIdentity,
+): AppError | undefined {
+  const found = [
+    ...agents.flatMap((agent) => versionsOf(agent).map((has) => ({ name: agent.name, has }))),
+    ...clusters.flatMap(({ members }) => members.map(({ name, readiness }) => ({ name, has: readiness?.version }))),
+  ];
+  const distant = found.flatMap(({ name, has }) =>
+    has === undefined || areNeighbours(has, version) ? [] : `${name} (${has})`,
+  );
+  if (distant.length === 0) return undefined;
+  return refusal(
+    `${version} is more than one release away from ${shortList([...new Set(distant)])}`,
+    "Only two consecutive releases can run together. Install each release in between on the whole fleet first.",
+  );
+}
+
+export function unfinishedRestore(clusters: readonly ClusterState[]): AppError | undefined {
+  const restoring = clusters.filter(({ isRestoring }) => isRestoring).map(({ cluster }) => cluster);
+  if (restoring.length === 0) return undefined;
+  return refusal(
+    `a restore of ${shortList(restoring)} is unfinished`,
+    "Wait until `patina status` no longer reports the restore, or follow its advice.",
+  );
+}
+
+/** `turns` are a cluster's next turns, in order. An agent that an earlier turn has waited for counts as ready. */
+export function lastHealthyAgent(turns: readonly Turn[], cluster: ClusterState): AppError | undefined {
+  const ready = new Set(cluster.members.filter(isReady).map(({ name }) => name));
+  for (const { agent, work } of turns.filter((it) => it.agent.cluster === cluster.cluster)) {
+    const peers = peersOf(agent, cluster).map(({ name }) => name);
+    const isLast = peers.length > 0 && !peers.some((name) => ready.has(name));
+    if (work.agent === "restart" && mayBeServing(agent) && isLast) return lastAgentError(agent, peers);
+    if (work.agent !== "none") ready.add(agent.name);
+  }
+  return undefined;
+}
+
+function lastAgentError(agent: Agent, down: readonly string[]): AppError {
+  const { name, cluster } = agent;
+  if (!isReady(agent))
+    return refusal(
+      `${name} is running, but neither it nor any other agent of ${cluster} tells this workstation that it is ready`,
+      "Check that the workstation reaches the agents' API port. `patina status` shows what it sees.",
+    );
+  return refusal(
+    `${name} is the last healthy agent of ${cluster}, because these are down: ${shortList(down)}`,
+    "Start one of them, or remove the hosts that are gone for good. `patina status` has the commands.",
+  );
+}
+
+export function knowsLocalApps(version: string | undefined): boolean {
+  return version !== undefined && isAtLeast(version, FIRST_WITH_LOCAL_APPS);
+}
+
+/** `patterns` are the local apps of all clusters. */
+export function ignoredLocalApps(patterns: readonly string[], { version }: PackageIdentity): AppError | undefined {
+  if (patterns.length === 0 || knowsLocalApps(version)) return undefined;
+  const unique = [...new Set(patterns)].sort();
+  return refusal(
+    `${version} ignores local apps, so the clients of ${shortList(unique)} could fail over to other regions`,
+    `If you accept that failover, first run \`${localAppsCommand("remove", unique)}\`.`,
+  );
+}
+
+export function rejectedSettings(rejections: readonly Rejection[], { version }: PackageIdentity): AppError | undefined {
+  if (rejections.length === 0) return undefined;
+  return refusal(
+    `${version} would reject these settings:${rejections.map(({ address, text }) => `\n  ${address}: ${text}`).join("")}`,
+    "Remove these settings first. A key may also come from a PATINA__ variable in /etc/patina/CLUSTER.env. For the fleet's own settings, see ops/guide/operate/install.md#changing-settings.",
+  );
+}
+
+/** Combines the refusals, so that the operator learns of all obstacles at once. */
+export function combined(refusals: readonly (AppError | undefined)[]): AppError | undefined {
+  const found = refusals.filter((it) => it !== undefined);
+  if (found.length === 0) return undefined;
+  return refusal(
+    found.map(({ message }) => message).join("\n"),
+    [...new Set(found.map(({ hint }) => hint)), "Nothing was changed."].join(" "),
+  );
+}

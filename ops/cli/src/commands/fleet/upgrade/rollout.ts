@@ -1,0 +1,117 @@
+/** Carries out the plan of `patina fleet upgrade`: takes the checkpoints, and gives each agent its turn. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, must } from "@patina/base";
+import { UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import type { FleetHost } from "@patina/provisioning";
+import { monotonicMs } from "@patina/system";
+import { pc } from "../../../colours.js";
+import { note } from "../../../output.js";
+import { installStep } from "../debian-package.js";
+import { runOverSsh, type Step } from "../ssh.js";
+import { logStep, PACKAGE_STEP_MS, restartStep, serviceOf } from "./host-scripts.js";
+import { type Agent, type Direction, isSwitchedOff, type Role, type Turn, whyUnready, workFor } from "./plan.js";
+import { lastHealthyAgent, unfinishedRestore } from "./refusals.js";
+import { type Cluster, observeAgent, observeCluster, type Site } from "./survey.js";
+
+/** Each look at a starting unit is an SSH login. */
+const LOOK_EVERY_MS = 2000;
+/** An agent may exit once on purpose, for example to apply a restore that it has missed. */
+const EXITS_MAX = 3;
+/** A checkpoint whose failure would be ignored must not hold up the way back for long. */
+const OPTIONAL_CHECKPOINT_MS = 60_000;
+
+export type CheckpointOutcome = { readonly cluster: string } & ({ readonly id: string } | { readonly error: string });
+
+/** Returns why no checkpoint of the cluster can be attempted, if so. */
+export function whyNoCheckpoint({ fittest, lacksStore }: Cluster): string | undefined {
+  if (fittest === undefined) return "none of its agents is ready";
+  return lacksStore ? "it has no checkpoint store" : undefined;
+}
+
+/** Only an upgrade throws if the checkpoint fails, because broken checkpoints may be the reason for going back. */
+export async function takeCheckpoint({ cluster, fittest }: Cluster, direction: Direction): Promise<CheckpointOutcome> {
+  const timeoutMs = direction === "upgrade" ? UPLOAD_MS_MAX : OPTIONAL_CHECKPOINT_MS;
+  note(`${cluster}: taking a checkpoint`);
+  try {
+    const { id } = await new PatinaClient(must(fittest, "a ready agent")).call(API.createCheckpoint, { timeoutMs });
+    note(`${cluster}: took ${id}`);
+    return { cluster, id };
+  } catch (cause) {
+    const { code, message, hint = "" } = asAppError(cause);
+    if (direction === "upgrade")
+      throw new AppError(code, `the checkpoint of ${cluster} failed: ${message}`, {
+        cause,
+        hint: `${hint} This run has changed no host.`.trim(),
+      });
+    note(`${pc.yellow("warning")} Going on, although the checkpoint of ${cluster} failed: ${message}`);
+    return { cluster, error: message };
+  }
+}
+
+/** Decides again from the present state, because much may have changed since the plan. Throws at the first failure. */
+export async function takeTurn(site: Site, listed: FleetHost, waitMs: number): Promise<void> {
+  const agent = await observe(site, listed);
+  const cluster = await observeCluster(site.fleet, listed.cluster);
+  const work = workFor(agent, cluster, site.target);
+  assertMayRestart({ agent, work }, cluster);
+  if (work.installs) {
+    await run(site, listed, { ...installStep(site.target.bytes, { replacesAny: true }), withinMs: PACKAGE_STEP_MS });
+    // The installation can take minutes, in which the other agents may have failed.
+    assertMayRestart({ agent, work }, await observeCluster(site.fleet, listed.cluster));
+  }
+  for (const role of ["agent", "registrar"] as const) {
+    const action = work[role];
+    if (action === "none") continue;
+    if (action !== "wait") await run(site, listed, restartStep(serviceOf(listed.cluster, role), action));
+    if (!isSwitchedOff(agent)) await untilReady(site, { listed, role, cluster }, waitMs);
+  }
+}
+
+function assertMayRestart(turn: Turn, cluster: Cluster): void {
+  const refusal = unfinishedRestore([cluster]) ?? lastHealthyAgent([turn], cluster);
+  if (refusal !== undefined) throw refusal;
+}
+
+async function observe(site: Site, listed: FleetHost): Promise<Agent> {
+  const agent = await observeAgent(site, listed);
+  if (agent instanceof AppError) throw agent;
+  return agent;
+}
+
+async function run({ user }: Site, listed: FleetHost, step: Step): Promise<void> {
+  const failure = await runOverSsh(listed, user, step);
+  if (failure === undefined) return;
+  if (failure.code === "agent-unreachable") throw failure;
+  throw new AppError("upgrade-failed", failure.message, { hint: "See the host's output above." });
+}
+
+interface Unit {
+  readonly listed: FleetHost;
+  readonly role: Role;
+  readonly cluster: Cluster;
+}
+
+async function untilReady(site: Site, { listed, role, cluster }: Unit, waitMs: number): Promise<void> {
+  const service = serviceOf(listed.cluster, role);
+  const deadlineMs = monotonicMs() + waitMs;
+  // systemd may reset its count at the restart, or carry it on.
+  let fewestRestarts = Infinity;
+  for (;;) {
+    await delay(LOOK_EVERY_MS);
+    const agent = await observe(site, listed);
+    const hasPackage = agent.host.installed?.build === site.target.build;
+    const cause = hasPackage ? whyUnready(agent, role, cluster) : "the host has another package installed";
+    if (cause === undefined) return note(`${listed.address}: ${service} is ready`);
+    const { restarts } = agent.host[role];
+    fewestRestarts = Math.min(fewestRestarts, restarts);
+    const keepsExiting = restarts - fewestRestarts >= EXITS_MAX;
+    if (!keepsExiting && monotonicMs() < deadlineMs) continue;
+    await runOverSsh(listed, site.user, logStep(service));
+    const problem = keepsExiting ? "keeps exiting" : `is not ready after ${waitMs / 1000} s: ${cause}`;
+    throw new AppError("upgrade-failed", `${listed.address}: ${service} ${problem}`, {
+      hint: `Its log is above.${keepsExiting ? "" : " If it only needs more time, raise --wait."}`,
+    });
+  }
+}

@@ -1,0 +1,271 @@
+/**
+ * Implements `patina fleet upgrade`, which installs a Debian package on all hosts of the fleet directory over SSH, and
+ * restarts their agents in turn. With an earlier package, the same steps downgrade the fleet.
+ *
+ * 1. Survey the hosts and the clusters (`survey.ts`), and derive the turns that are left (`plan.ts`).
+ * 2. Stop if anything forbids them (`refusals.ts`). Otherwise, show the plan.
+ * 3. Take the checkpoints and the turns (`rollout.ts`), up to the first failure.
+ */
+import { dirname, join, resolve } from "node:path";
+import { AppError, asAppError, EXIT, must } from "@patina/base";
+import { isAtLeast, shellWord, shortList } from "@patina/health";
+import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
+import { FleetDir } from "@patina/provisioning";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { pc } from "../../../colours.js";
+import {
+  confirmOrReportDryRun,
+  type DestructiveFlags,
+  withDestructiveOptions,
+} from "../../../operations/destructive.js";
+import { setInterruptMessage } from "../../../operations/interruption.js";
+import { CommandAuditEvent } from "../../../operations/operation.js";
+import { setTargetFleet } from "../../../operations/target-fleet.js";
+import { userName, withDir } from "../../../options/dir-option.js";
+import { parseDurationOption } from "../../../options/options.js";
+import { outputOption } from "../../../options/output-option.js";
+import { counted, note, type OutputFormat, print, renderTable } from "../../../output.js";
+import { readPatinaPackage } from "../debian-package.js";
+import { type Direction, directionOf, STEADY_MS, type Turn, turnLines, turnsFor, versionsOf } from "./plan.js";
+import {
+  combined,
+  ignoredLocalApps,
+  knowsLocalApps,
+  lastHealthyAgent,
+  rejectedSettings,
+  skippedRelease,
+  unfinishedRestore,
+} from "./refusals.js";
+import { type CheckpointOutcome, takeCheckpoint, takeTurn, whyNoCheckpoint } from "./rollout.js";
+import { type Cluster, findLocalApps, findRejections, type Site, type Survey, surveyFleet } from "./survey.js";
+
+const WAIT_MS = 300_000;
+/** Earlier agents reject the event `upgrade`. */
+const FIRST_WITH_EVENT = "0.7.0";
+const IF_INTERRUPTED =
+  "A host finishes the installation or restart that it has begun. Run the command again to do the rest.";
+
+interface UpgradeFlags extends DestructiveFlags {
+  readonly dir: string;
+  readonly sshUser: string;
+  readonly wait: number;
+  readonly output: OutputFormat;
+}
+
+interface Run {
+  readonly path: string;
+  readonly flags: UpgradeFlags;
+  readonly site: Site;
+  readonly survey: Survey;
+  readonly direction: Direction;
+  readonly turns: readonly Turn[];
+}
+
+/** What a run has done so far. */
+interface Progress {
+  readonly checkpoints: CheckpointOutcome[];
+  readonly outcomes: Map<Turn, "done" | "failed">;
+}
+
+export function addUpgrade(fleet: Command): void {
+  withDestructiveOptions(withDir(fleet.command("upgrade")))
+    .description(
+      "install a package on all hosts over SSH, and restart their agents in turn; run it again if it is interrupted",
+    )
+    .argument("<package>", "Patina's Debian package: the next release to upgrade, or the previous one to downgrade")
+    .addOption(
+      new Option("--ssh-user <name>", "log in as this user, and use sudo unless it is root")
+        .argParser(userName)
+        .default("root"),
+    )
+    .addOption(
+      new Option("--wait <time>", "how long each agent and registrar may take to become ready")
+        .argParser(parseWait)
+        .default(WAIT_MS, "5m"),
+    )
+    .addOption(outputOption())
+    .action(upgrade);
+}
+
+function parseWait(text: string): number {
+  const ms = parseDurationOption(text);
+  if (ms > STEADY_MS) return ms;
+  throw new InvalidArgumentError(`Allow more than the ${STEADY_MS / 1000} s for which each new process is watched.`);
+}
+
+async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
+  const target = readPatinaPackage(path);
+  const dir = new FleetDir(flags.dir);
+  const site: Site = { fleet: dir.agents(), hosts: dir.read().machines, user: flags.sshUser, target };
+  setTargetFleet(resolve(flags.dir));
+  useCaller(site.fleet, process.env);
+
+  const survey = await surveyFleet(site);
+  if (survey.agents.length === 0) throw noUsableHost(survey, flags);
+  const turns = turnsFor(survey.agents, survey.clusters, target);
+  const run: Run = { path, flags, site, survey, turns, direction: directionOf(survey.agents, target) };
+  const warnings = turns.length === 0 ? [] : await assertAllowed(run);
+  const progress: Progress = { checkpoints: [], outcomes: new Map() };
+  if (turns.length > 0 || flags.dryRun === true) {
+    if (!(await confirmOrReportDryRun(flags, [...planOf(run), ...warnings]))) return;
+    await recorded(run, async () => carryOut(run, progress)).catch((thrown: unknown) => {
+      report(run, progress);
+      throw thrown;
+    });
+  }
+  report(run, progress);
+  conclude(run);
+}
+
+function noUsableHost({ skipped }: Survey, { dir, sshUser }: UpgradeFlags): AppError {
+  if (skipped.length === 0)
+    return new AppError("bad-request", `${dir} lists no hosts`, { hint: "Name the fleet's directory with --dir." });
+  const causes = skipped.map(({ name, reason }) => `\n  ${name}: ${reason}`).join("");
+  return new AppError("agent-unreachable", `the package can be installed on no host:${causes}`, {
+    hint: `Check that you can log in as ${sshUser} over SSH, or follow ops/guide/operate/upgrading.md#without-ssh.`,
+  });
+}
+
+/** Throws `upgrade-refused`, or returns the plan's warnings. */
+async function assertAllowed({ site, survey, turns, direction }: Run): Promise<string[]> {
+  const { agents, clusters } = survey;
+  const { target } = site;
+  const early = combined([
+    skippedRelease(agents, clusters, target),
+    unfinishedRestore(clusters),
+    ...clusters.map((cluster) => lastHealthyAgent(turns, cluster)),
+  ]);
+  if (early !== undefined) throw early;
+  const losesLocalApps = direction === "downgrade" && !knowsLocalApps(target.version);
+  const { patterns, unread } = losesLocalApps ? await findLocalApps(survey) : { patterns: [], unread: [] };
+  const late = combined([
+    rejectedSettings(await findRejections(site, turns), target),
+    ignoredLocalApps(patterns, target),
+  ]);
+  if (late !== undefined) throw late;
+  if (unread.length === 0) return [];
+  return [`go on without checking the local apps of ${shortList(unread)}, where no running agent knows of local apps`];
+}
+
+function changedClusters({ survey, turns }: Run): Cluster[] {
+  return survey.clusters.filter(({ cluster }) => turns.some(({ agent }) => agent.cluster === cluster));
+}
+
+function subjectOf({ direction, site: { target } }: Run): string {
+  return direction === "replace" ? `switch to this build of ${target.version}` : `${direction} to ${target.version}`;
+}
+
+function planOf(run: Run): string[] {
+  const { survey, turns } = run;
+  const checkpoints = changedClusters(run).map((it) => {
+    const obstacle = whyNoCheckpoint(it);
+    return obstacle === undefined
+      ? `take a checkpoint of ${it.cluster}`
+      : `take no checkpoint of ${it.cluster}, because ${obstacle}`;
+  });
+  return [
+    turns.length === 0
+      ? "change nothing, because no reachable host needs it"
+      : `${subjectOf(run)}, one agent at a time`,
+    ...checkpoints,
+    ...turnLines(turns, survey.clusters),
+    ...survey.skipped.map(({ cluster, name, reason }) => `skip ${name} of ${cluster}: ${reason}`),
+  ];
+}
+
+/** Records the run in the audit log. If only the new agents can do that, the event appears once the run has succeeded. */
+async function recorded(run: Run, work: () => Promise<void>): Promise<void> {
+  const { site, flags } = run;
+  const changed = changedClusters(run);
+  const { cluster, members } = changed.find((it) => it.cluster === GLOBAL_CLUSTER) ?? must(changed[0], "a cluster");
+  const event = new CommandAuditEvent(site.fleet, cluster, "upgrade", `to ${site.target.version}`);
+  const canRecordBefore = members.every(({ readiness }) =>
+    isAtLeast(readiness?.version ?? FIRST_WITH_EVENT, FIRST_WITH_EVENT),
+  );
+  const canRecordAfter = isAtLeast(site.target.version, FIRST_WITH_EVENT);
+  setInterruptMessage(IF_INTERRUPTED);
+  if (!canRecordAfter && flags.reason !== undefined)
+    note(`\`patina events\` will not show the reason, because agents of ${site.target.version} cannot record it.`);
+  if (canRecordBefore && canRecordAfter) await event.begin(IF_INTERRUPTED);
+  await event.runAndRecordOutcome(async () => {
+    await work();
+    if (!canRecordBefore && canRecordAfter) await event.begin("All reachable hosts have the package.");
+  });
+}
+
+async function carryOut(run: Run, { checkpoints, outcomes }: Progress): Promise<void> {
+  const { site, turns, direction, flags } = run;
+  for (const cluster of changedClusters(run))
+    if (whyNoCheckpoint(cluster) === undefined) checkpoints.push(await takeCheckpoint(cluster, direction));
+  for (const [at, turn] of turns.entries()) {
+    const { cluster, name } = turn.agent;
+    note(pc.bold(`${name} of ${cluster} (${at + 1} of ${turns.length})`));
+    try {
+      const listed = site.hosts.find((it) => it.cluster === cluster && it.name === name);
+      await takeTurn(site, must(listed, "the agent's host"), flags.wait);
+      outcomes.set(turn, "done");
+    } catch (cause) {
+      outcomes.set(turn, "failed");
+      const { code, message, hint = "" } = asAppError(cause);
+      throw new AppError(code, `stopped at ${name} of ${cluster}: ${message}${exposedText(turns, at)}`, {
+        cause,
+        hint: `${hint} To continue, run the same command again. ${wayBack(run)}`.trim(),
+      });
+    }
+  }
+}
+
+/** A worker that shares its host with a router gets the package in the router's turn. */
+function exposedText(turns: readonly Turn[], failedAt: number): string {
+  const changed = new Set(turns.slice(0, failedAt + 1).map(({ agent }) => agent.address));
+  const exposed = turns
+    .slice(failedAt + 1)
+    .filter(({ agent, work }) => work.agent === "restart" && (!work.installs || changed.has(agent.address)))
+    .map(({ agent }) => agent.name);
+  if (exposed.length === 0) return "";
+  return `\nThese agents were not restarted, but may get the package if they restart: ${shortList(exposed)}`;
+}
+
+function wayBack({ path, flags: { dir, sshUser }, site: { target }, survey }: Run): string {
+  const former = survey.agents.flatMap(versionsOf).find((it) => it !== target.version);
+  if (former === undefined) return "To go back, run it with the package that the hosts had before.";
+  const file = join(dirname(path), `patina_${former}-1_${target.architecture}.deb`);
+  const words = [
+    ...["patina", "fleet", "upgrade", file],
+    ...(dir === (process.env["PATINA_FLEET_DIR"] ?? "patina-fleet") ? [] : ["--dir", dir]),
+    ...(sshUser === "root" ? [] : ["--ssh-user", sshUser]),
+  ];
+  const command = words.map((word) => (/^[\w./-]+$/.test(word) ? word : shellWord(word))).join(" ");
+  return `To go back, run it with the package of ${former}: \`${command}\``;
+}
+
+function report({ flags, site, survey, turns, direction }: Run, { checkpoints, outcomes }: Progress): void {
+  const agents = [
+    ...survey.agents.map((agent) => {
+      const turn = turns.find((it) => it.agent === agent);
+      const outcome = turn === undefined ? "unchanged" : (outcomes.get(turn) ?? "pending");
+      return { cluster: agent.cluster, name: agent.name, outcome, reason: undefined };
+    }),
+    ...survey.skipped.map(({ cluster, name, reason }) => ({ cluster, name, outcome: "skipped", reason })),
+  ];
+  print(flags.output, { version: site.target.version, direction, checkpoints, agents }, () =>
+    renderTable(
+      ["cluster", "agent", "outcome"],
+      agents.map(({ cluster, name, outcome, reason }) => [cluster, name, reason ? `${outcome}: ${reason}` : outcome]),
+    ),
+  );
+}
+
+function conclude({ site: { target }, survey, turns, direction }: Run): void {
+  const left = survey.skipped.filter(({ needsNothing }) => !needsNothing).map(({ name }) => name);
+  if (left.length > 0) {
+    note(
+      `${counted(left.length, "skipped agent")} may not run ${target.version}: ${shortList(left)}. Run the command again once their hosts are reachable, or follow ops/guide/operate/upgrading.md#without-ssh.`,
+    );
+    process.exitCode = EXIT.unreachable;
+    return;
+  }
+  const hosts = survey.skipped.length === 0 ? "All hosts" : "All hosts that were not skipped";
+  note(`${hosts} ${turns.length === 0 ? "already have" : "now have"} this package of ${target.version}.`);
+  if (direction === "upgrade") note("ops/guide/operate/upgrading.md has the steps that follow an upgrade.");
+}

@@ -25,6 +25,7 @@ export const LONG_PROOFS: Readonly<Record<string, { readonly minutes?: number; r
   "ops/e2e/src/scale/large-region.proof.test.ts": { parts: 2, minutes: 10 },
   "ops/scenarios/src/rollback/rollback.proof.test.ts": { parts: 10 },
   "ops/e2e/src/setup/first-steps.proof.test.ts": { parts: 2 },
+  "ops/e2e/src/setup/fleet-upgrade.proof.test.ts": { parts: 2, minutes: 10 },
   "ops/scenarios/src/single-faults/first-steps.proof.test.ts": { parts: 2 },
   "ops/scenarios/src/single-faults/table.proof.test.ts": { parts: 4 },
   "ops/scenarios/src/year/whole-year.proof.test.ts": { parts: 3, minutes: 10 },

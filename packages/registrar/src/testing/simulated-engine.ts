@@ -105,6 +105,10 @@ export class SimulatedEngine {
     this.containers.delete(name);
   }
 
+  loseEvents(): void {
+    this.events.length = 0;
+  }
+
   setState(name: string, state: Partial<Container["State"]>): void {
     const container = this.#get(name);
     this.containers.set(name, { ...container, State: { ...container.State, ...state } });

@@ -1,9 +1,10 @@
 /** Shows a simulated engine to the registrar's model, as the source for `--docker` does with a real one. */
+import { assert } from "@patina/base";
 import { ContainerModel } from "../containers/container-model.js";
 import { SavedLives } from "../containers/saved-lives.js";
 import { servicesOf } from "../containers/services.js";
 import type { DiscoveredService } from "../listing.js";
-import type { SimulatedEngine } from "./simulated-engine.js";
+import type { RunOptions, SimulatedEngine } from "./simulated-engine.js";
 
 export const SETTINGS = { host: "w", isInternal: false, network: undefined, composeNames: undefined };
 
@@ -24,6 +25,32 @@ export class WatchedEngine {
     this.#boot = boot;
     this.model = new ContainerModel(SETTINGS, new SavedLives(this.#state, boot).read(this.#engine.nowMs));
   }
+
+  /** Lets `seconds` pass, and returns the state of each row as a newly started registrar sees it. */
+  readonly rows = (seconds = 0): string[] => {
+    this.#engine.nowMs += seconds * 1000;
+    this.restartRegistrar();
+    return this.list().map(({ failure, stateCause = "healthy", isUnreachable }) => {
+      if (failure === undefined) return stateCause;
+      assert(isUnreachable === false, "a machine without an address would not count as failing");
+      return `FAILING ${[failure.cause, failure.output].filter(Boolean).join(": ")}`;
+    });
+  };
+
+  /** Starts a container, and lets it serve steadily. */
+  readonly serve = (name: string, options?: RunOptions): void => {
+    this.#engine.run(name, options);
+    this.rows();
+    this.rows(11);
+  };
+
+  readonly crashAfter = (seconds: number, name: string, options?: RunOptions): string[] => {
+    this.#engine.run(name, options);
+    this.rows();
+    this.#engine.nowMs += seconds * 1000;
+    this.#engine.exit(name, 1);
+    return this.rows();
+  };
 
   /** Delivers the waiting events, and lists the services. Each running container passes its checks. */
   list(): readonly DiscoveredService[] {

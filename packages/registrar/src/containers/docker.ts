@@ -61,7 +61,7 @@ export class Docker implements Source {
   readonly #model: ContainerModel;
   readonly #readOtherRows: ReadOtherRows;
   readonly #cache = new Map<string, CachedContainer>();
-  /** The last unsuccessful exit of each systemd unit, until systemd has been asked about it. Without a unit, the key is "". */
+  /** The last unsuccessful exit of each unit, until systemd has been asked about it. The key "" means no unit. */
   readonly #unexplainedExits = new Map<string, ContainerEvent | undefined>();
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #runningIds = "";

@@ -1,6 +1,6 @@
 /**
- * Decides which crashes are failures of an app on this host, and which container ends each of them. A failure outlives
- * its container. If that is removed, the failure passes to a successor that crashes too, so that a loop of fresh containers remains one failure.
+ * Decides which crashes are failures of an app on this host, and which container ends each of them. The failure of a
+ * removed container passes to a successor that crashes too, so that a loop of fresh containers remains one failure.
  */
 import { nameOf, UNIT_LABEL } from "./container.js";
 import { isRemovedAutomatically, type Life, LOOP_LENGTH, startMs, STEADY_AFTER_MS } from "./lives.js";

@@ -99,7 +99,7 @@ describe("with Podman", needsPodman(), () => {
     await podman.run("stop", "mail-1");
     await expect
       .poll(screen("apps", "explain", "mail"), SOON)
-      .toMatch(/mail-1 .* stopped: the container exited with status 0/);
+      .toMatch(/mail-1 .* stopped: the container (was stopped, and )?exited with status 0/);
     expect(await screen("apps", "explain", "mail")()).not.toContain("undo");
 
     await podman.run("exec", "cart-1", "/busybox", "kill", "-USR1", "1").catch(() => undefined); // The exit may end `exec`.
@@ -111,7 +111,9 @@ describe("with Podman", needsPodman(), () => {
     ]);
     expect(await screen("apps", "list")()).toMatch(/^cart +iad +down/m);
     expect(await screen("apps", "history", "cart")()).toContain(CRASH);
-    expect(await screen("apps", "explain", "cart")()).toContain("Find out why the unit cart-1.service on iad-1");
+    expect(await screen("apps", "explain", "cart")()).toContain(
+      "Find out why the unit cart-1.service is failing on iad-1",
+    );
   });
 
   test("the dashboard uses the same words, and does not blame the region", needs("chromium"), async () => {

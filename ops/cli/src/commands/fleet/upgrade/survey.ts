@@ -5,6 +5,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
+import { WORKER_SOURCES } from "@patina/endpoints";
 import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER, mapLimited, rememberClusterOfUrl } from "@patina/operator";
 import { apiOf, type FleetHost } from "@patina/provisioning";
 import { findCluster } from "../../../contexts/discover-cluster.js";
@@ -22,7 +23,6 @@ import { knowsLocalApps, type Rejection } from "./refusals.js";
 const TIMEOUT_MS = 3000;
 /** By default, a jump host's sshd begins to drop connections when ten are logging in. */
 const CONNECTIONS_MAX = 8;
-const REGISTRAR_SOURCES = ["docker", "file", "consul"];
 
 /** What all steps of one run share. */
 export interface Site {
@@ -104,7 +104,7 @@ export async function observeAgent({ user }: Site, listed: FleetHost): Promise<A
     cluster === GLOBAL_CLUSTER || readiness === undefined
       ? undefined
       : await client.call(API.getWorker, { path: { name } }).catch(() => undefined);
-  const leases = Object.entries(worker?.registrars ?? {}).filter(([source]) => REGISTRAR_SOURCES.includes(source));
+  const leases = Object.entries(worker?.registrars ?? {}).filter(([source]) => WORKER_SOURCES.includes(source));
   return { cluster, name, address, host: hostStateIn(output), readiness, leases: Object.fromEntries(leases) };
 }
 

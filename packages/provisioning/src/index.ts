@@ -9,7 +9,16 @@
  */
 export { type Finding } from "./finding.js";
 export { FleetDir } from "./hosts/fleet-dir.js";
-export { AGENT_PORTS, apiOf, CLUSTER_NAME, type FleetPlan, type FleetHost } from "./hosts/fleet-plan.js";
+export {
+  AGENT_PORTS,
+  apiOf,
+  CHOSEN_PORTS,
+  type ChosenPorts,
+  CLUSTER_NAME,
+  type FleetPlan,
+  type FleetHost,
+  portsOf,
+} from "./hosts/fleet-plan.js";
 export { assertSeparateStore, hasOnlyOwnStores, hasS3Identity, readCredentialsFile } from "./hosts/own-stores.js";
 export { withNeighboursMarked } from "./hosts/plan-changes.js";
 export { groupIdOf } from "./hosts/agent-user.js";
@@ -23,7 +32,7 @@ export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bun
 export { beginRound, hostsBehind, hostsInRound, nextRotationRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { checkStaged, type Received } from "./hosts/staging.js";
-export { ensureStartedSettings, settingsBeforeReload } from "./hosts/started-settings.js";
+export { ensureStartedSettings, settingsBeforeReload, settingsOfUnit } from "./hosts/started-settings.js";
 export { watchStart } from "./hosts/start-watch.js";
 export { createUser, giveRouterOwnUser } from "./hosts/create-users.js";
 export { hasSystemd, startService, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";

@@ -3,7 +3,7 @@
  * without starting it. The checks themselves are in @patina/provisioning. This file prints their findings, also for
  * `patina join`.
  */
-import { checkAgent, type Finding, settingsBeforeReload } from "@patina/provisioning";
+import { checkAgent, type Finding, settingsBeforeReload, settingsOfUnit } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { outputOption } from "../options/output-option.js";
@@ -28,7 +28,8 @@ function defineCheck(command: Command): void {
 }
 
 async function check(file: string, { output }: { output: OutputFormat }): Promise<void> {
-  const findings = await checkAgent(file, process.env, { started: settingsBeforeReload(file, process.env) });
+  const started = settingsBeforeReload(file, process.env);
+  const findings = await checkAgent(file, process.env, started ? { started } : { unitSettings: settingsOfUnit(file) });
   const isGood = findings.every(({ level }) => level === "note");
   print(output, { ok: isGood, findings }, () => findingsText(file, findings));
   if (!isGood) process.exitCode = EXIT_CONFIG;

@@ -44,13 +44,14 @@ import {
 import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
 import { parseDurationOption } from "../options/options.js";
+import { type PortFlags, portsFrom, withPorts } from "../options/port-options.js";
 import { note } from "../output.js";
 import { registrarTroubles } from "../steps/registrar-start.js";
 import { keepAgentRunning } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./config.js";
 import { checkRegisterFlags } from "./register.js";
 
-interface JoinFlags {
+interface JoinFlags extends PortFlags {
   readonly etc: string;
   readonly data: string;
   readonly register?: string;
@@ -66,7 +67,7 @@ const WAIT_MS = 300_000;
 const READINESS_WITHIN_MS = 3000;
 
 export function addJoin(program: Command): void {
-  program
+  const command = program
     .command("join")
     .argument(
       "<source...>",
@@ -83,7 +84,8 @@ export function addJoin(program: Command): void {
     .option(
       "--address <host>",
       "with URLs: the address at which other hosts reach this host (default: the address that it uses to reach the signer)",
-    )
+    );
+  withPorts(command, "with URLs: ")
     .addOption(
       new Option(
         "--wait <time>",
@@ -234,7 +236,18 @@ async function receiveByToken(urls: readonly string[], flags: JoinFlags): Promis
       hint: "Pass the token from `patina fleet token --region REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
     });
   }
-  return enrol({ etc, data, urls, token, name, hostname: hostname(), address, waitMs, tell: note });
+  return enrol({
+    etc,
+    data,
+    urls,
+    token,
+    name,
+    hostname: hostname(),
+    address,
+    ports: portsFrom(flags),
+    waitMs,
+    tell: note,
+  });
 }
 
 async function readToken({ token, tokenFile }: JoinFlags): Promise<string> {
@@ -244,11 +257,18 @@ async function readToken({ token, tokenFile }: JoinFlags): Promise<string> {
 }
 
 async function receiveFromFile(sources: readonly string[], flags: JoinFlags): Promise<Received | "conflict"> {
-  const hasEnrolmentFlag = [flags.token, flags.tokenFile, flags.name, flags.address].some((it) => it !== undefined);
+  const hasEnrolmentFlag = [
+    flags.token,
+    flags.tokenFile,
+    flags.name,
+    flags.address,
+    flags.apiPort,
+    flags.gossipPort,
+  ].some((it) => it !== undefined);
   if (sources.length > 1 || hasEnrolmentFlag) {
     throw new AppError(
       "bad-request",
-      "a join bundle cannot be combined with another source, a token, a name or an address",
+      "a join bundle cannot be combined with another source, a token, a name, an address or a port",
       { hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080." },
     );
   }

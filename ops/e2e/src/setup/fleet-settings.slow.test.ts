@@ -13,7 +13,16 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FleetDir, readEnvironmentFile } from "@patina/provisioning";
-import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
+import {
+  buildRelease,
+  type CommandResult,
+  LAST_RELEASE,
+  needsRelease,
+  outputOf,
+  patinaIn,
+  runCommand,
+  runPatina,
+} from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { runInShell } from "../testing/workstation.js";
 
@@ -59,6 +68,68 @@ test("a fleet is standalone until its first router, which shares the worker's ho
   await outputOf(patina("region add iad fra"));
   expect(await outputOf(patina("fleet list"))).toMatch(/router +https:\S+:8081[^]*worker +https:\S+:8080/);
 });
+
+test("a host keeps its chosen ports, and the other hosts' bundles name them", async () => {
+  await outputOf(patina("fleet init iad --dns 8600"));
+  await add("global", "router", "127.0.0.2 --api-port 9081");
+  await add("iad", "first", "127.0.0.1 --api-port 9080 --gossip-port 9946");
+  const { config } = await add("iad", "first");
+  for (const line of [
+    'address = "0.0.0.0:9080"',
+    'advertise = "https://127.0.0.1:9080"',
+    'advertise = "127.0.0.1:9946"',
+  ])
+    expect(config).toContain(line);
+  const other = await add("iad", "second", "127.0.0.3");
+  for (const line of ['seeds = [ "127.0.0.1:9946", "127.0.0.3:7946" ]', 'apis = [ "https://127.0.0.2:9081" ]', ":8080"])
+    expect(other.config).toContain(line);
+  expect(await outputOf(patina("fleet list"))).toMatch(/first +https:\S+:9080 +9946/);
+
+  await outputOf(patina("region forget iad --out", dir));
+  await outputOf(patina("region add iad"));
+  const moved = await patina("fleet add iad first --address 127.0.0.1 --api-port 8080 --out", join(dir, "first"));
+  expect(moved.stderr).toContain("patina fleet renew --ssh");
+  expect(new FleetDir(join(dir, "fleet")).read().machines.map(({ ports }) => ports)).toEqual([
+    { api: 9081 },
+    { gossip: 9946 },
+    undefined,
+  ]);
+});
+
+test("two listeners of a host cannot get one port", async () => {
+  await outputOf(patina("fleet init iad --dns 8600"));
+  await add("iad", "worker", "127.0.0.1 --api-port 8081");
+  const before = read("fleet/fleet.json");
+  const again = "fleet add iad worker --address 127.0.0.1";
+  await expectRefused(`${again} --api-port 7946`, "the gossip of worker would both use port 7946");
+  await expectRefused(`${again} --gossip-port 8600`, "DNS would both use port 8600");
+  for (const port of ["443", "65536", "80.5"]) await expectRefused(`${again} --api-port ${port}`, "1024 to 65535");
+  await expectRefused("fleet add global router --address 127.0.0.1", "the API of router would both use port 8081");
+  await expectRefused("join worker --api-port 9080", "cannot be combined");
+  expect(read("fleet/fleet.json")).toBe(before);
+  await add("iad", "worker", "127.0.0.1 --api-port 9080");
+  await expectRefused("fleet init --dns 127.0.0.1:9080", "DNS would both use port 9080");
+});
+
+test(
+  "the last release rejects a fleet directory for as long as it has chosen ports",
+  needsRelease(LAST_RELEASE),
+  async () => {
+    const listAsReleased = async (): Promise<CommandResult> =>
+      runCommand(process.execPath, [
+        patinaIn(buildRelease(LAST_RELEASE)),
+        "fleet",
+        "list",
+        "--dir",
+        join(dir, "fleet"),
+      ]);
+    await outputOf(patina("fleet init iad"));
+    await add("iad", "worker", "127.0.0.1 --api-port 9080");
+    expect(await listAsReleased()).toMatchObject({ stderr: expect.stringContaining("config-invalid") });
+    await add("iad", "worker", "127.0.0.1 --api-port 8080");
+    expect(await outputOf(listAsReleased())).toContain(":8080");
+  },
+);
 
 test("a second region is refused after the only router was removed again", async () => {
   await outputOf(patina("fleet init iad --standalone"));

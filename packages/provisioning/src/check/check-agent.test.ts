@@ -8,7 +8,8 @@ import { stringify } from "smol-toml";
 import { expect, onTestFinished, test } from "vitest";
 import { checkAgent } from "./check-agent.js";
 
-test("a port in use is named by its key", async () => {
+/** Returns a configuration whose listeners all have one port that is in use, and a function that saves such a file. */
+async function withTakenPort() {
   const [dir, other] = [mkdtempSync(join(tmpdir(), "patina-check-")), createServer()];
   onTestFinished(() => {
     other.close();
@@ -22,11 +23,36 @@ test("a port in use is named by its key", async () => {
     gossip: { address, insecure: true },
     api: { address },
   };
-  const file = join(dir, "iad.toml");
-  writeFileSync(file, stringify({ ...agent, consul: { address }, corrosion: { postgres_address: address } }));
-  const findings = JSON.stringify(await checkAgent(file, {}));
+  const save = (name: string, config: object) => {
+    writeFileSync(join(dir, name), stringify(config));
+    return { dir, config: join(dir, name), env: {} };
+  };
+  return { address, agent, save };
+}
+
+test("a port in use is named by its key", async () => {
+  const { address, agent, save } = await withTakenPort();
+  const { config } = save("iad.toml", { ...agent, consul: { address }, corrosion: { postgres_address: address } });
+  const findings = JSON.stringify(await checkAgent(config, {}));
   for (const key of ["consul.address", "corrosion.postgres_address"])
     expect(findings).toContain(`${key}: ${address} is in use`);
+});
+
+test("the running agent's own ports are not reported, but another program's are", async () => {
+  const { agent, save } = await withTakenPort();
+  const same = save("iad.toml", agent);
+  const elsewhere = { address: "127.0.0.1:1" };
+  const other = save("started.toml", { ...agent, gossip: { ...agent.gossip, ...elsewhere }, api: elsewhere });
+  const check = async (options: Parameters<typeof checkAgent>[2]) =>
+    (await checkAgent(same.config, {}, options)).filter(({ what }) => what === "addresses");
+
+  expect(await check({ purpose: "join-with-units", started: same })).toEqual([]);
+  expect(await check({ unitSettings: same })).toEqual([]);
+  expect(await check({ unitSettings: other })).toMatchObject([{ level: "note" }, { level: "note" }]);
+  expect(await check({ purpose: "join-with-units", started: other })).toMatchObject([
+    { level: "problem", hint: expect.stringContaining("--gossip-port") },
+    { level: "problem", hint: expect.stringContaining("--api-port") },
+  ]);
 });
 
 test.each([

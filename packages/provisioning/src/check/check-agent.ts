@@ -21,7 +21,7 @@ import type { StartedSettings } from "../hosts/started-settings.js";
 import { anonymousSqlSections, checkAnonymousSql } from "./anonymous-sql.js";
 import type { MemberConfig } from "./checkpoint-store.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
-import { checkAddress, checkOwnName, checkSeeds } from "./network.js";
+import { checkAddress, checkOwnName, checkSeeds, type PortHolder } from "./network.js";
 import { checkSecrets, privatePaths } from "./open-secrets.js";
 import { checkStoreAsAgent, type Purpose } from "./store-as-agent.js";
 
@@ -38,6 +38,8 @@ interface CheckOptions {
   readonly staged?: Staged | undefined;
   /** The settings of the running agent, if they are known. */
   readonly started?: StartedSettings | undefined;
+  /** The same for a check after which the agent does not restart. They only tell which ports are the agent's own. */
+  readonly unitSettings?: StartedSettings | undefined;
   /** Set if `patina join` changes no variable. The installed files then stand in for unknown `started` settings. */
   readonly keepsVariables?: boolean;
 }
@@ -48,7 +50,7 @@ type LoadSections = <T>(validator: z.ZodType<T>) => T | undefined;
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
-  { purpose = "check", staged, started, keepsVariables = false }: CheckOptions = {},
+  { purpose = "check", staged, started, unitSettings, keepsVariables = false }: CheckOptions = {},
 ): Promise<readonly Finding[]> {
   const source = staged?.config ?? file;
   const loadSections = sectionsOf(source, env, staged?.redirect);
@@ -71,7 +73,10 @@ export async function checkAgent(
   if (sqlSchemaConfig !== undefined) await add("schema", async () => checkSchema(sqlSchemaConfig));
 
   const dataConfig = loadSections(z.looseObject({ node_dir: shape.node_dir }));
-  const mustBeFree = portRule(purpose, dataConfig?.node_dir, loadStarted?.<Listeners>(wholeFileValidator));
+  const [running, recorded] = [started, unitSettings].map(
+    (it) => it?.env && sectionsOf(it.config, it.env)<Listeners>(wholeFileValidator),
+  );
+  const holderOf = portRule(purpose, dataConfig?.node_dir, running, recorded);
   const memberConfig = loadSections(memberSections);
   // The certificate check reads the credentials, which the checks of the data directory and the store then reuse.
   let credentials: Credentials | undefined;
@@ -81,7 +86,7 @@ export async function checkAgent(
       credentials = await readCredentials(memberConfig, isRouter ? "global" : "regional");
       return credentials === undefined ? [] : checkCertificate(credentials, memberConfig);
     });
-    await add("addresses", async () => checkAddress("gossip.address", gossip.address, mustBeFree));
+    await add("addresses", async () => checkAddress("gossip.address", gossip.address, holderOf));
     await add("addresses", async () => checkOwnName(memberConfig));
     // A host that has already run with these seeds must be able to renew its keys, even while its resolver is down.
     const hasRun = dataConfig !== undefined && existsSync(dataConfig.node_dir);
@@ -94,9 +99,9 @@ export async function checkAgent(
 
   const apiConfig = loadSections(z.looseObject({ api: shape.api }));
   if (apiConfig !== undefined)
-    await add("addresses", async () => checkAddress("api.address", apiConfig.api.address, mustBeFree));
+    await add("addresses", async () => checkAddress("api.address", apiConfig.api.address, holderOf));
   for (const [key, address] of featureAddresses(loadSections<object>(wholeFileValidator) ?? {}))
-    await add("addresses", async () => checkAddress(key, address, mustBeFree));
+    await add("addresses", async () => checkAddress(key, address, holderOf));
   const corrosionConfig = loadSections(anonymousSqlSections);
   if (corrosionConfig !== undefined) findings.push(...checkAnonymousSql(corrosionConfig));
 
@@ -145,22 +150,34 @@ function storeSettingsOf(file: string, env: NodeJS.ProcessEnv): unknown {
 
 type Listeners = Pick<MemberConfig, "gossip" | "api">;
 
-/** A port must be free if the agent is about to start or restart, unless the running agent itself may be holding it. */
+/**
+ * A port must be free if the agent is about to start or restart, unless the running agent itself may be holding it.
+ * `running` is the configuration of the agent that is about to restart, and `recorded` that of one that is not.
+ */
 function portRule(
   purpose: Purpose,
   nodeDir: string | undefined,
   running: Listeners | undefined,
-): (port: number) => boolean {
-  if (purpose === "join") return () => false;
-  if (running === undefined) return () => purpose !== "check" && nodeDir !== undefined && !isAgentRunning(nodeDir);
-  const { gossip, api } = running;
-  const held = [
-    gossip.address,
-    api.address,
-    api.local?.address ?? "",
-    ...featureAddresses(running).map(([, address]) => address),
-  ];
-  return (port) => !held.some((address) => tryParseAddress(address)?.port === port);
+  recorded: Listeners | undefined,
+): (port: number) => PortHolder {
+  const held = portsIn(running ?? recorded);
+  const mustBeFree = (): boolean => {
+    if (purpose === "join") return false;
+    return running !== undefined || (purpose !== "check" && nodeDir !== undefined && !isAgentRunning(nodeDir));
+  };
+  return (port) => {
+    if (held.includes(port)) return "agent";
+    return mustBeFree() ? "other" : "unknown";
+  };
+}
+
+function portsIn(config: Listeners | undefined): number[] {
+  if (config === undefined) return [];
+  const { gossip, api } = config;
+  const addresses = [gossip.address, api.address, api.local?.address ?? ""];
+  return [...addresses, ...featureAddresses(config).map(([, address]) => address)].flatMap(
+    (address) => tryParseAddress(address)?.port ?? [],
+  );
 }
 
 /** Returns the directory with other clusters' CA certificates, and the name of its setting, for error messages. */

@@ -7,17 +7,28 @@ import { type DaemonConfig, listenFailure } from "@patina/daemon";
 import { parseAddress, listenError, isLoopback, addressesOfName, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "../finding.js";
 
-/** Tries to listen on an address. A port that is in use is a problem only if it `mustBeFree`. */
+/** Who has a port if it is in use. `unknown` also covers a port that need not be free yet. */
+export type PortHolder = "agent" | "other" | "unknown";
+
+const PORT_FLAGS: Readonly<Record<string, string>> = { "api.address": "--api-port", "gossip.address": "--gossip-port" };
+
+/** Tries to listen on an address. */
 export async function checkAddress(
   key: string,
   address: string,
-  mustBeFree: (port: number) => boolean,
+  holderOf: (port: number) => PortHolder,
 ): Promise<readonly Finding[]> {
   const thrown = await listenFailure(key, address);
   if (thrown === undefined) return [];
-  if (thrown.code === "EADDRINUSE" && !mustBeFree(parseAddress(address).port))
+  const holder = thrown.code === "EADDRINUSE" ? holderOf(parseAddress(address).port) : undefined;
+  if (holder === "agent") return [];
+  if (holder === "unknown")
     return [note("addresses", `${key}: ${address} is in use by the agent or by another program`)];
-  const { hint } = listenError(thrown, key, address);
+  const flag = holder === "other" ? PORT_FLAGS[key] : undefined;
+  const hint =
+    flag === undefined
+      ? listenError(thrown, key, address).hint
+      : `Stop what uses it (\`ss -ltnup\` shows it), or configure another port, for example with ${flag}: see ops/guide/operate/install.md#if-a-port-is-taken.`;
   return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
 }
 

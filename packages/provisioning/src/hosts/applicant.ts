@@ -12,8 +12,11 @@ import { type NodeId, AppError, messageOf } from "@patina/base";
 import { loadConfig } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { type JoinToken, nodeOfKey, MACHINE_NAME, canonicalHost } from "@patina/security";
+import { tryParseAddress } from "@patina/system";
+import { parse } from "smol-toml";
 import { z } from "zod";
 import { GIVEN_ADDRESS } from "./enrolled-keys.js";
+import type { ChosenPorts } from "./fleet-plan.js";
 import type { Directories } from "./install.js";
 
 /** The options of `patina join URL --token TOKEN`. A signer is a worker that issues certificates to new hosts. */
@@ -29,6 +32,8 @@ export interface Enrolment extends Directories {
    * signer.
    */
   readonly address: string | undefined;
+  /** Each port defaults to the one from an earlier `join`. */
+  readonly ports: ChosenPorts;
   /**
    * How long to keep retrying while signers are down, the clock is behind, or a member still has the name or address.
    */
@@ -85,6 +90,17 @@ export function chooseWorkerName({ name, hostname }: Enrolment, configPath: stri
   throw new AppError("bad-request", `${chosen} cannot be a worker's name`, {
     hint: "Give --name up to 63 letters, digits, dots or dashes.",
   });
+}
+
+const listener = z.object({ address: z.string() }).optional();
+
+/** Reads only the generated file, because a port in the host's local settings must stay a local setting. */
+export function choosePorts({ ports }: Enrolment, configPath: string): ChosenPorts {
+  const text = existsSync(configPath) ? readFileSync(configPath, "utf8") : "";
+  const previous = z.object({ gossip: listener, api: listener }).safeParse(parse(text)).data;
+  const portOf = (key: keyof ChosenPorts): number | undefined =>
+    ports[key] ?? tryParseAddress(previous?.[key]?.address ?? "")?.port;
+  return { gossip: portOf("gossip"), api: portOf("api") };
 }
 
 /** Returns the normalised `--address` of this run or of an earlier one, or undefined if none was ever given. */

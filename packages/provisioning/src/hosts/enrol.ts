@@ -17,9 +17,11 @@ import {
   assertNoOtherNode,
   chooseWorkerName,
   chooseAddress,
+  choosePorts,
   isLocalAddress,
 } from "./applicant.js";
 import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.js";
+import { checkPorts } from "./fleet-growth.js";
 import { enrolledBundleFor } from "./join-bundle.js";
 import { requestCertificate } from "./request-certificate.js";
 import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
@@ -67,8 +69,10 @@ export async function enrol(enrolment: Enrolment): Promise<Received> {
     installKeys(dir, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
   // A new key is saved at once, so that the host applies as the same node after an interruption.
   if (!hasEnrolledBefore) writeTo(home);
+  const host = { cluster, name, address, ports: choosePorts(enrolment, config) };
+  checkPorts({ machines: [host], dns: fleet.dns });
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
-  const bundle = { ...enrolledBundleFor(fleet, { cluster, name, address }, keyName), register: fleet.register };
+  const bundle = { ...enrolledBundleFor(fleet, host, keyName), register: fleet.register };
   const finish = (): void => {
     removeOtherStoreKeys(home, keyName);
     enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);

@@ -8,7 +8,7 @@
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { FleetHost, FleetPlan } from "./fleet-plan.js";
+import { type FleetHost, type FleetPlan, portsOf, withoutDefaultPorts } from "./fleet-plan.js";
 
 const isRouter = ({ cluster }: FleetHost): boolean => cluster === GLOBAL_CLUSTER;
 
@@ -44,12 +44,40 @@ export function withSharedHostFlag(machine: FleetHost, all: readonly FleetHost[]
   return isSharing ? { ...machine, shares_host: true } : machine;
 }
 
-/** Whether two agents would need the same ports of one host. */
+/** Whether two agents have one address, although they are not a worker and the router that shares its host. */
+function haveAddressConflict(a: FleetHost, b: FleetHost): boolean {
+  return a.address === b.address && (isRouter(a) === isRouter(b) || a.shares_host === b.shares_host);
+}
+
+/** Whether two agents cannot run together, because of their addresses or their ports. */
 export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
-  if (a.address !== b.address) return false;
-  const haveSameRole = isRouter(a) === isRouter(b);
-  const useSamePorts = a.shares_host === b.shares_host;
-  return haveSameRole || useSamePorts;
+  return haveAddressConflict(a, b) || (a.address === b.address && repeatedPort([a, b], undefined) !== undefined);
+}
+
+/** Throws `bad-request` if two listeners at one address would have the same port. */
+export function checkPorts({ machines, dns }: Pick<FleetPlan, "machines" | "dns">): void {
+  for (const { address } of machines.filter(({ ports }) => ports !== undefined)) {
+    const agents = machines.filter((it) => it.address === address);
+    const cause = repeatedPort(agents, dns);
+    if (cause === undefined) continue;
+    throw new AppError("bad-request", `at ${address}, ${cause}`, {
+      hint: "Choose different ports for --api-port, --gossip-port and the fleet's --dns.",
+    });
+  }
+}
+
+/** Describes two listeners of one host's `agents` that have the same port, if there are any. */
+function repeatedPort(agents: readonly FleetHost[], dns: string | undefined): string | undefined {
+  const listeners = agents.flatMap((agent) => [
+    { what: `the API of ${agent.name}`, port: portsOf(agent).api },
+    { what: `the gossip of ${agent.name}`, port: portsOf(agent).gossip },
+    ...(dns === undefined || isRouter(agent) ? [] : [{ what: "DNS", port: Number(dns.split(":").at(-1)) }]),
+  ]);
+  for (const [at, { what, port }] of listeners.entries()) {
+    const other = listeners.slice(at + 1).find((it) => it.port === port);
+    if (other !== undefined) return `${what} and ${other.what} would both use port ${port}`;
+  }
+  return undefined;
 }
 
 /**
@@ -61,10 +89,10 @@ export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan;
   // A router with the flag `named` identifies itself by its name, and any other by its node id. New routers get the
   // flag. An existing router stays as it is, because database rows may record that node id as their owner.
   const isNamed = isRouter(wanted) && (existingHost === undefined || existingHost.named === true);
-  const machine = withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
+  const machine = withoutDefaultPorts(withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines));
   // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.
   const index = plan.machines.findIndex((it) => it === existingHost);
-  const conflictingHost = plan.machines.find((it, at) => at !== index && havePortConflict(it, machine));
+  const conflictingHost = plan.machines.find((it, at) => at !== index && haveAddressConflict(it, machine));
   if (conflictingHost !== undefined) {
     throw new AppError(
       "bad-request",
@@ -75,6 +103,7 @@ export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan;
     );
   }
   const machines = index === -1 ? [...plan.machines, machine] : plan.machines.with(index, machine);
+  checkPorts({ machines, dns: plan.dns });
   // The first router must find the region that is already running, so its configuration will list workers to contact
   // in each of the `existing_regions`.
   const endsStandalone = plan.standalone === true && isRouter(machine);

@@ -9,13 +9,20 @@ import { z } from "zod";
 
 export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
+/** A lower port needs privileges, and port 443 would be missing from a normalised URL. */
+export const CHOSEN_PORTS = { min: 1024, max: 65_535 } as const;
+const chosenPort = z.int().min(CHOSEN_PORTS.min).max(CHOSEN_PORTS.max).optional();
+const chosenPorts = z.object({ gossip: chosenPort, api: chosenPort });
+
 const machine = z.object({
   cluster: z.string(),
   /** The host's name, which is unique in its cluster. In a region, this is the worker name. */
   name: z.string(),
   /** The DNS name or IP address at which other hosts reach this host. */
   address: z.string(),
-  /** The URL of the host's API, if its configuration was changed to another port. */
+  /** The ports that differ from the defaults. */
+  ports: chosenPorts.optional(),
+  /** The URL of the host's API, if its local settings have changed it. */
   api: z.url().optional(),
   /** Set for a router that shares a worker's host, and therefore uses different ports and its own Unix user. */
   shares_host: z.literal(true).optional(),
@@ -64,6 +71,7 @@ export const planSchema = z.object({
   machines: z.array(machine),
 });
 
+export type ChosenPorts = z.infer<typeof chosenPorts>;
 export type FleetHost = z.infer<typeof machine>;
 export type FleetPlan = z.infer<typeof planSchema> & {
   /** The store URLs of the clusters that have their own. */
@@ -71,9 +79,13 @@ export type FleetPlan = z.infer<typeof planSchema> & {
 };
 
 /**
- * Once a cluster has its own store, `checkpoints` is saved as an object. Earlier releases then reject the file. They
- * would drop a new field in silence, and send the cluster's hosts back to the shared store.
+ * Earlier releases drop an unknown field in silence. They would then send a cluster's hosts back to the shared store,
+ * or an agent back to the default ports. So a plan with such a setting is saved in a form that they reject:
+ * `checkpoints`, or the host's `address`, becomes an object.
  */
+const savedMachine = machine.omit({ ports: true }).extend({
+  address: z.union([z.string(), z.object({ host: z.string(), ports: chosenPorts })]),
+});
 const savedPlanSchema = planSchema.extend({
   checkpoints: z
     .union([
@@ -81,13 +93,25 @@ const savedPlanSchema = planSchema.extend({
       z.object({ shared: z.string().optional(), own: z.record(z.string().regex(CLUSTER_NAME), z.string()) }),
     ])
     .optional(),
+  machines: z.array(savedMachine),
+  retired_machines: z.array(savedMachine).optional(),
 });
+
+type SavedHost = z.infer<typeof savedMachine>;
 
 export function parseSavedPlan(document: unknown): FleetPlan {
   const saved = savedPlanSchema.parse(document);
-  const { checkpoints } = saved;
-  if (typeof checkpoints !== "object") return { ...saved, checkpoints };
-  return { ...saved, checkpoints: checkpoints.shared, own_stores: byCluster(Object.entries(checkpoints.own)) };
+  const { checkpoints, machines, retired_machines: retired } = saved;
+  const plan = { ...saved, machines: machines.map(hostFromSaved), retired_machines: retired?.map(hostFromSaved) };
+  if (typeof checkpoints !== "object") return { ...plan, checkpoints };
+  return { ...plan, checkpoints: checkpoints.shared, own_stores: byCluster(Object.entries(checkpoints.own)) };
+}
+
+function hostFromSaved(saved: SavedHost): FleetHost {
+  const { address } = saved;
+  return typeof address === "string"
+    ? { ...saved, address }
+    : { ...saved, address: address.host, ports: address.ports };
 }
 
 /** The result has no prototype, because a region may be called `constructor`. */
@@ -96,17 +120,34 @@ export function byCluster<T>(entries: readonly (readonly [cluster: string, value
 }
 
 export function planToSave({ own_stores: own, ...plan }: FleetPlan): z.infer<typeof savedPlanSchema> {
-  return own === undefined ? plan : { ...plan, checkpoints: { shared: plan.checkpoints, own } };
+  return {
+    ...plan,
+    checkpoints: own === undefined ? plan.checkpoints : { shared: plan.checkpoints, own },
+    machines: plan.machines.map(hostToSave),
+    retired_machines: plan.retired_machines?.map(hostToSave),
+  };
+}
+
+function hostToSave({ ports, ...host }: FleetHost): SavedHost {
+  return ports === undefined ? host : { ...host, address: { host: host.address, ports } };
 }
 
 const PORTS = { gossip: 7946, api: 8080 };
 const SHARING_ROUTER_PORTS = { gossip: 7947, api: 8081 };
 export const AGENT_PORTS = [PORTS, SHARING_ROUTER_PORTS].flatMap(({ gossip, api }) => [gossip, api]);
 
-export function portsOf({ shares_host: isSharing }: Pick<FleetHost, "shares_host">): typeof PORTS {
-  return isSharing === true ? SHARING_ROUTER_PORTS : PORTS;
+export function portsOf({ shares_host: isSharing, ports }: Pick<FleetHost, "shares_host" | "ports">): typeof PORTS {
+  const { gossip, api } = isSharing === true ? SHARING_ROUTER_PORTS : PORTS;
+  return { gossip: ports?.gossip ?? gossip, api: ports?.api ?? api };
 }
 
-export function apiOf(host: Pick<FleetHost, "address" | "api" | "shares_host">): string {
+/** Leaves out the ports that are the host's defaults, so that earlier releases can read the plan again. */
+export function withoutDefaultPorts({ ports, ...host }: FleetHost): FleetHost {
+  const defaults = portsOf(host);
+  const chosen = (["gossip", "api"] as const).filter((key) => (ports?.[key] ?? defaults[key]) !== defaults[key]);
+  return chosen.length === 0 ? host : { ...host, ports: Object.fromEntries(chosen.map((key) => [key, ports?.[key]])) };
+}
+
+export function apiOf(host: Pick<FleetHost, "address" | "api" | "shares_host" | "ports">): string {
   return host.api ?? `https://${formatAddress(host.address, portsOf(host).api)}`;
 }

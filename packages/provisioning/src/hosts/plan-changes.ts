@@ -3,7 +3,7 @@
  * the result. Retiring a region moves its hosts from `machines` to `retired_machines`, and adding it again moves them
  * back. A host is forgotten instead if another agent has taken its ports meanwhile.
  */
-import { havePortConflict, checkStandalone } from "./fleet-growth.js";
+import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.js";
 import type { FleetPlan, FleetHost } from "./fleet-plan.js";
 
 /** Settings that are left out stay as they are. `false` removes one. */
@@ -14,7 +14,7 @@ export function emptyPlan(): FleetPlan {
   return { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] };
 }
 
-/** Throws `bad-request` if the result would be standalone, but have routers or several regions. */
+/** Throws `bad-request` if a standalone fleet would have routers or several regions, or DNS an agent's port. */
 export function withRegionsAndSettings(
   before: FleetPlan,
   regions: readonly string[],
@@ -40,6 +40,7 @@ export function withRegionsAndSettings(
     register: register === false ? undefined : (register ?? before.register),
   };
   checkStandalone(plan, before.standalone === true);
+  checkPorts(plan);
   return plan;
 }
 

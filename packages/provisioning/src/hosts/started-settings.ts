@@ -47,6 +47,14 @@ export function settingsBeforeReload(config: string, env: NodeJS.ProcessEnv): St
   return readRecord(basename(config, ".toml"), invocation, pid);
 }
 
+/** Returns undefined unless the unit of the configuration file `config` is running, and has recorded its settings. */
+export function settingsOfUnit(config: string): StartedSettings | undefined {
+  const cluster = basename(config, ".toml");
+  if (!existsSync(join(RECORDS, cluster))) return undefined;
+  const property = readUnitProperties(agentServiceOf(cluster));
+  return readRecord(cluster, property("InvocationID"), property("MainPID"));
+}
+
 function readRecord(cluster: string, invocation: string, pid: string): StartedSettings | undefined {
   const dir = join(RECORDS, cluster, invocation);
   const config = join(dir, `${cluster}.toml`);

@@ -3,19 +3,29 @@
  * bundle is saved as a file, or delivered with `--ssh`. Adding a listed host again recreates its bundle.
  */
 import { dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { AppError } from "@patina/base";
 import { clusterFlag } from "@patina/health";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { FleetDir, joinBundleFor, prepareSigner, withHost, type FleetHost, type FleetPlan } from "@patina/provisioning";
+import {
+  FleetDir,
+  joinBundleFor,
+  portsOf,
+  prepareSigner,
+  withHost,
+  type FleetHost,
+  type FleetPlan,
+} from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { pc } from "../../colours.js";
+import { type PortFlags, portsFrom } from "../../options/port-options.js";
 import { note } from "../../output.js";
 import { installStep, readDebianFile } from "./debian-package.js";
 import { deliveriesFor, deliverOverSsh, distributeBundles, prepareAndJoin, type SshFlags } from "./delivery.js";
 import { admitToDelivery } from "./revoked-neighbour.js";
 
-interface AddFlags extends SshFlags {
+interface AddFlags extends SshFlags, PortFlags {
   /** The path of a Debian package to install over SSH before the host joins. */
   readonly install?: string;
   readonly dir: string;
@@ -44,7 +54,10 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   // A host that is added again at the same address keeps the other fields of its entry.
   const entryAtSameAddress = previousEntry?.address === address ? previousEntry : undefined;
   const { revoked_neighbour: neighbour, ...keptFields }: Partial<FleetHost> = entryAtSameAddress ?? {};
-  const { plan: nextPlan, machine } = withHost(plan, { ...keptFields, cluster, name, address, signer, days });
+  const ports = portsFrom(flags, previousEntry?.ports);
+  // A recorded URL would send commands to the former port.
+  if (flags.apiPort !== undefined) delete keptFields.api;
+  const { plan: nextPlan, machine } = withHost(plan, { ...keptFields, cluster, name, address, ports, signer, days });
 
   // Other hosts need new bundles to learn of a new signer, or of a signer's new address.
   const isNewSigner = signer === true && entryAtSameAddress?.signer !== true;
@@ -59,6 +72,7 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   fleet.write(nextPlan);
   if (neighbour !== undefined) note(`${address} is trusted again, although ${neighbour.name} was revoked there.`);
   if (cluster === GLOBAL_CLUSTER) noteFirstRouter(plan);
+  if (previousEntry !== undefined) noteMove(previousEntry, machine, nextPlan);
 
   const otherBundlesDir = join(dirname(out), "machines");
   const firstHost = hostSeededOnlyBy(machine, nextPlan);
@@ -106,6 +120,14 @@ function noteMissingSeed({ cluster, name }: FleetHost): void {
   const scope = clusterFlag(cluster);
   note(
     `${name} needs the new host as a seed, to find its cluster if it loses its disk. Run \`patina fleet renew ${scope}\`, and install the new join bundle on ${name}.`,
+  );
+}
+
+function noteMove(before: FleetHost, after: FleetHost, { machines }: FleetPlan): void {
+  const hasMoved = before.address !== after.address || !isDeepStrictEqual(portsOf(before), portsOf(after));
+  if (!hasMoved || machines.length === 1) return;
+  note(
+    `Other hosts may list the former address or ports of ${after.name}. Once it has joined, update their join bundles: patina fleet renew --ssh`,
   );
 }
 

@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api/client";
 import { RETENTION_POLICIES } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { useCaller } from "@patina/operator";
-import { apiOf, createJoinToken, FleetDir } from "@patina/provisioning";
+import { apiOf, createJoinToken, FleetDir, portsOf } from "@patina/provisioning";
 import { nodeOfKey, readJoinToken } from "@patina/security";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../../colours.js";
@@ -15,6 +15,7 @@ import { withAuditLogging } from "../../operations/operation.js";
 import { withDir, withLocations, withSsh } from "../../options/dir-option.js";
 import { parseDurationOption } from "../../options/options.js";
 import { outputOption } from "../../options/output-option.js";
+import { withPorts } from "../../options/port-options.js";
 import { passRegionTo, withRegion, withRegions } from "../../options/region-option.js";
 import { note, type OutputFormat, print, renderTable } from "../../output.js";
 import { addHost } from "./add.js";
@@ -84,7 +85,7 @@ function defineInit(fleet: Command): void {
 
 function defineAdd(fleet: Command): void {
   const description = "add a worker or a router and create its join bundle, or recreate an existing host's bundle";
-  withSsh(withRegion(subcommand(fleet, "add", description), { orGlobal: true }))
+  withPorts(withSsh(withRegion(subcommand(fleet, "add", description), { orGlobal: true })))
     .argument("<name>", "the host's name, unique in its cluster")
     .requiredOption(
       "--address <host>",
@@ -148,8 +149,14 @@ function list({ dir, output }: { dir: string; output: OutputFormat }): void {
   const { machines } = new FleetDir(dir).read();
   print(output, machines, () => {
     return renderTable(
-      ["cluster", "host", "API", "role"],
-      machines.map((each) => [each.cluster, each.name, apiOf(each), each.signer === true ? "signer" : ""]),
+      ["cluster", "host", "API", "gossip port", "role"],
+      machines.map((each) => [
+        each.cluster,
+        each.name,
+        apiOf(each),
+        String(portsOf(each).gossip),
+        each.signer === true ? "signer" : "",
+      ]),
     );
   });
 }

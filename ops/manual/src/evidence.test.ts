@@ -16,7 +16,7 @@ test("an entry without a result has not passed, and a result without an entry do
   expect(summaryOf({ Proofs: ["a", "b"] }, recordOf())).toContain("None of the 2 entries");
 });
 
-test("results are counted by commit, and each that has not passed is named with its reason", () => {
+test("the commits are summed up, and each result that has not passed is named with its reason", () => {
   const record = recordOf(
     { name: "a" },
     { name: "b", outcome: "failed", detail: "b.test.ts > it holds", commit: "new-dirty", at: "2027-01-02T09:30:00Z" },
@@ -25,7 +25,10 @@ test("results are counted by commit, and each that has not passed is named with 
   );
   const summary = summaryOf({ Proofs: [...record.keys()] }, record);
   expect(summary).toContain("As of 2027-01-02 09:30 UTC, **1 of 4");
-  expect(summary).toContain("| `new-dirty` | 0 | 1 | 0 | 0 |\n| `old` | 1 | 0 | 1 | 1 |");
+  expect(summary).toContain(
+    "from 2 commits, the oldest result from `old` on 2027-01-01, and 1 of them ran with uncommitted",
+  );
+  expect(summaryOf({ Proofs: ["a"] }, record)).toContain("all ran on `old`.");
   expect(summary).toContain("| b | failed | The test “it holds” failed. |");
   expect(summary).toContain("| c | cannot run here | needs qemu |");
   expect(summary).toContain("| d | interrupted |");

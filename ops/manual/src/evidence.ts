@@ -1,5 +1,5 @@
 /** The summary of the proof runner's record, which is the only generated part of the page of evidence. */
-import { assert } from "@patina/base";
+import { assert, must } from "@patina/base";
 import {
   entriesOf,
   loadPlantedBugs,
@@ -44,20 +44,27 @@ export function summaryOf(namesByKind: Readonly<Record<string, readonly string[]
     const recorded = resultsOf(names);
     return [kind, ...countsOf(recorded), String(names.length - recorded.length)];
   });
-  const commits = [...new Set(results.map(({ commit }) => commit))].map((commit) => [
-    code(commit),
-    ...countsOf(results.filter((result) => result.commit === commit)),
-  ]);
   return [
     `As of ${newest.at.slice(0, 16).replace("T", " ")} UTC, ` +
       `**${results.length - unpassed.length} of ${all.length} entries had passed their latest run.**`,
     table(["Entries", ...OUTCOME_HEADS, "No result"], kinds),
     ...nodesOf(results),
     ...listOf(unpassed),
-    "A result applies only to the commit on which it ran, and one marked `-dirty` ran with uncommitted changes. " +
-      "The commit with the newest result comes first:",
-    table(["Commit", ...OUTCOME_HEADS], commits),
+    commitsOf(results),
   ].join("\n\n");
+}
+
+/** `results` begin with the newest. */
+function commitsOf(results: readonly Result[]): string {
+  const commits = new Set(results.map(({ commit }) => commit));
+  const dirty = results.filter(({ commit }) => commit.endsWith("-dirty")).length;
+  const oldest = must(results.at(-1), "a result");
+  const span =
+    commits.size === 1
+      ? `all ran on ${code(oldest.commit)}`
+      : `they come from ${commits.size} commits, the oldest result from ${code(oldest.commit)} on ${oldest.at.slice(0, 10)}`;
+  const uncommitted = dirty === 0 ? "" : `, and ${dirty} of them ran with uncommitted changes`;
+  return `Each result applies only to the commit on which it ran: ${span}${uncommitted}.`;
 }
 
 function countsOf(results: readonly Result[]): string[] {

@@ -107,10 +107,10 @@ test("the top level has only the agreed files and folders", needs("git"), () => 
   expect(FILES.filter((path) => !path.startsWith(".") && !agreed.has(path.split("/")[0] ?? ""))).toEqual([]);
 });
 
-test("only the two tutorials in a clone use npx, which elsewhere runs a stranger's package", needs("git"), () => {
+test("no example uses npx, which runs a stranger's package outside a clone", needs("git"), () => {
   const printed = FILES.filter((file) => file.endsWith(".md") || file.startsWith("infra/"));
   const usingNpx = printed.filter((file) => read(file).includes("npx patina "));
-  expect(usingNpx).toEqual(["README.md", "ops/guide/first-steps.md"]);
+  expect(usingNpx).toEqual([]);
 });
 
 test.each([

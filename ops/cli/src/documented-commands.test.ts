@@ -12,7 +12,7 @@ const FOLDERS = ["./", ...PARTS, "ops/runbooks/"];
 
 /** Returns the arguments after `patina` in a line, without quotes, a trailing comment, a pipe or a redirection. */
 function typed(line: string): string[] | undefined {
-  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|\|$|> [\w.-]+( |$)).*$/, "");
+  const command = /^ *patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|\|$|> [\w.-]+( |$)).*$/, "");
   return command === undefined ? undefined : wordsIn(command.replace("$GENERATION", "2"));
 }
 

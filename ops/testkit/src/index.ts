@@ -39,7 +39,7 @@ export { cutPower, needsPowerCuts, PowerDisk } from "./sandbox/power-disk.js";
 export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
 export { ENGINE_SYSTEMS, PACKAGED_ENGINES, type PackagedEngine, setUpEngine } from "./systemd/container-engines.js";
-export { debianRoot } from "./systemd/debian-root.js";
+export { debianRoot, type Software } from "./systemd/debian-root.js";
 export { needsSystemdHosts, SystemdHosts } from "./systemd/systemd-hosts.js";
 export type { SystemdHost } from "./systemd/systemd-host.js";
 export { startBrowser } from "./tools/browser.js";

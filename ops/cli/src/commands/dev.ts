@@ -245,8 +245,7 @@ async function devSummary({ fleet, dir }: Layout): Promise<string> {
   const widest = apps.toSorted((a, b) => b.regions.length - a.regions.length).slice(0, APPS_SHOWN);
   const example = must(widest[0]?.app ?? "no-app", "an app");
   const [firstRegion] = Object.keys(fleet.regions);
-  // Outside a clone, npx would download an unrelated package that is also called patina.
-  const patina = process.env["npm_package_name"] === "patina" ? "npx patina" : "patina";
+  const isInClone = process.env["npm_package_name"] === "patina";
   return [
     "",
     renderTable(
@@ -259,8 +258,9 @@ async function devSummary({ fleet, dir }: Layout): Promise<string> {
     ),
     `${pc.bold("Open:")} ${fleet.global[0]?.api}/ui/\n`,
     pc.bold("Try:"),
-    `  ${patina} apps resolve ${example} --near ${firstRegion}${fleetFlag(dir)}`,
-    `  ${patina} query --all "SELECT state, count(*) FROM machines GROUP BY state"${fleetFlag(dir)}`,
+    ...(isInClone ? ['  export PATH="$PWD/node_modules/.bin:$PATH"'] : []),
+    `  patina apps resolve ${example} --near ${firstRegion}${fleetFlag(dir)}`,
+    `  patina query --all "SELECT state, count(*) FROM machines GROUP BY state"${fleetFlag(dir)}`,
     `  curl -s ${fleet.global[0]?.api}/v1/apps/${example}/placement`,
     "",
   ].join("\n");

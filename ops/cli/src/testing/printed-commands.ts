@@ -5,8 +5,7 @@ import { parseAst } from "rolldown/parseAst";
 const [VALUE, CLUSTER] = ["1", "--region iad"];
 const CLUSTER_EXPRESSION = /^(where|clusterFlag\(.*\))$/;
 /** In backticks; or without them, from the start of a line or a colon to the end of the sentence. */
-const COMMAND =
-  /`(?:sudo |npx )?(patina [^`]+)`|(?:^ *|: +)(?:sudo |npx )?(patina [a-z](?:"[^"]*"|.)*?)(?=[.,;] |\.?$| {2})/gm;
+const COMMAND = /`(?:sudo )?(patina [^`]+)`|(?:^ *|: +)(?:sudo )?(patina [a-z](?:"[^"]*"|.)*?)(?=[.,;] |\.?$| {2})/gm;
 /** As in "the file that `patina fleet add` wrote". */
 const MENTION = /\b(of|from|by|that|what|before|added with|even if) $/;
 

@@ -81,12 +81,14 @@ describe("the guide's examples run as printed", () => {
 
   test("the README", needs("curl"), async () => {
     const { page, terminal } = open("../../README#Operate, resolve and restore");
-    await terminal.next("npx patina exec");
-    expect(await terminal.next("npx patina status")).toMatch(/iad +3 of 3/);
+    // The proof `new-hosts` starts the real container.
+    const row = "('iad-1/docker/0123456789ab', 'hello', 'started', '127.0.0.1:8000')";
+    await client("iad", 0).transact([`INSERT INTO machines (id, app, state, address) VALUES ${row}`]);
+    expect(await terminal.next("patina status")).toMatch(/iad +3 of 3/);
     expect((await fleet.patina("verify", "--all")).status).toBe(0);
-    expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "demo-1", region: "iad" }] });
-    await terminal.next("npx patina checkpoint create");
-    expect(await terminal.next("npx patina region restore")).toContain("machines");
+    expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ port: 8000, region: "iad" }] });
+    await terminal.next("patina checkpoint create");
+    expect(await terminal.next("patina region restore")).toContain("machines");
     expect(page.left).toEqual([]);
   });
 
@@ -117,8 +119,8 @@ describe("the guide's examples run as printed", () => {
       async () => (await fleet.patina("apps", "list", "--health", "hurt")).stdout.includes("blog"),
       SETTLES_WITHIN_MS,
     );
-    expect(await terminal.next("npx patina status", { npx: "! npx" })).toMatch(/blog[^]*iad-1/);
-    expect(await terminal.next("npx patina apps explain")).toContain("its worker's agent does not answer");
+    expect(await terminal.next("patina status", { patina: "! patina" })).toMatch(/blog[^]*iad-1/);
+    expect(await terminal.next("patina apps explain")).toContain("its worker's agent does not answer");
     expect(await isServed()).toBe(true);
     await terminal.next("pkill -CONT");
     await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'blog'"]);
@@ -128,11 +130,12 @@ describe("the guide's examples run as printed", () => {
 
   test("the first steps", needs("curl"), async () => {
     const { page, terminal } = open("first-steps#A fleet on your workstation");
-    for (const command of ["exec", "exec", "verify"]) await terminal.next(`npx patina ${command}`);
-    expect(await terminal.next("npx patina apps resolve")).toMatch(/fra +shop-2[^]*iad +shop-1/);
-    expect(await terminal.next("npx patina query")).toMatch(/shop-1 +shop/);
+    await terminal.next("export PATH");
+    for (const command of ["exec", "exec", "verify"]) await terminal.next(`patina ${command}`);
+    expect(await terminal.next("patina apps resolve")).toMatch(/fra +shop-2[^]*iad +shop-1/);
+    expect(await terminal.next("patina query")).toMatch(/shop-1 +shop/);
     expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "shop-2" }, { id: "shop-1" }] });
-    await terminal.next("npx patina exec");
+    await terminal.next("patina exec");
     const stream = terminal.follow("curl");
     onTestFinished(async () => stream.stop());
     const hasOnlyFar = (): boolean => /"endpoints":\[\{"id":"shop-1"[^{]*\}\]/.test(stream.output());

@@ -1,9 +1,8 @@
 /** Follows the first steps as printed, on bare hosts with the built Debian package. Only the bucket's URL is replaced. The fleet then meets faults. */
-import { execFileSync } from "node:child_process";
 import { needs, needsAll, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts, Runbook } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { DebianSite, presentPackage, SETTLES_WITHIN_MS } from "../testing/debian-site.js";
+import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.js";
 import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
 
 const NEEDS = needsAll(needs("minio", "dpkg-shlibdeps"), needsSystemdHosts());
@@ -24,25 +23,13 @@ function open(page: string): Runbook {
 async function follow(section: string, ...outputs: RegExp[]): Promise<void> {
   for (const line of open(`../guide/${section}`).left) {
     if (/^(curl|patina status|patina apps)/.test(line)) await site.eventually(line, outputs.shift());
-    else await site.run(line.replace("region=us-east-1", "$&&endpoint=http://laptop.internal:9000"));
+    else await site.run(withOwnBucket(line));
   }
   expect(outputs).toEqual([]);
 }
 
 async function startBucket(): Promise<void> {
-  const minio = site.hosts.share(execFileSync("sh", ["-c", "command -v minio"], { encoding: "utf8" }).trim());
-  const env = {
-    MINIO_ROOT_USER: KEYS.AWS_ACCESS_KEY_ID,
-    MINIO_ROOT_PASSWORD: KEYS.AWS_SECRET_ACCESS_KEY,
-    MINIO_UPDATE: "off",
-    HOME: "/root",
-  };
-  const passed = Object.keys(env).map((name) => `--setenv ${name}`);
-  await site.laptop.run(`mkdir -p /srv/s3/my-bucket && systemd-run ${passed.join(" ")} ${minio} server /srv/s3`, {
-    env,
-  });
-  await site.eventually("curl -fsS http://laptop.internal:9000/minio/health/cluster");
-  Object.assign(site.env, KEYS);
+  await site.startBucket(KEYS);
   const lines = Object.entries(KEYS).map(([name, value]) => `${name}='${value}'\n`);
   await site.run("tee global.env >fra.env", lines.join(""));
 }
@@ -122,7 +109,7 @@ test.for(thisPartOf(["bookworm", "trixie"] as const))(
   { ...NEEDS, timeout: 1_800_000 },
   async (suite) => {
     const deb = await presentPackage();
-    site = await DebianSite.startOn(suite, "iad-1", "iad-2", "iad-3", "fra-1", "fra-2");
+    site = await DebianSite.startOn({ suite }, "iad-1", "iad-2", "iad-3", "fra-1", "fra-2");
     await startBucket();
     await site.run(`cp ${site.hosts.share(deb)} .`);
     await site.run("cat >hello.toml", firstFile("toml"));

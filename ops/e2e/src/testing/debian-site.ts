@@ -1,4 +1,5 @@
 /** Bare Debian hosts with systemd and SSH, and the computer of an operator who is an ordinary user with sudo. */
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
@@ -10,6 +11,7 @@ import {
   outputOf,
   type Release,
   runCommand,
+  type Software,
   type SystemdHost,
   SystemdHosts,
   until,
@@ -18,7 +20,7 @@ import { onTestFinished } from "vitest";
 
 export const OPERATOR = "alice";
 export const SETTLES_WITHIN_MS = 120_000;
-const SOFTWARE = { isBare: true, packages: ["openssh-server", "sudo"], installable: ["haproxy", "nginx"] };
+const BUCKET_URL = "http://laptop.internal:9000";
 
 /**
  * A script for the release step `deb`, without the tools that the other steps need. Releases before 0.6.0 name no exact
@@ -54,6 +56,11 @@ export async function releasedPackage(release: Release): Promise<string> {
   return must(packageIn(dir), `the Debian package of ${release}`);
 }
 
+/** Points a command of the manual at the bucket of `startBucket`. */
+export function withOwnBucket(line: string): string {
+  return line.replace("region=us-east-1", `$&&endpoint=${BUCKET_URL}`);
+}
+
 export class DebianSite {
   readonly hosts: SystemdHosts;
   readonly laptop: SystemdHost;
@@ -67,11 +74,16 @@ export class DebianSite {
 
   /** The operator can log in on each host as root, and as `admin` with sudo. */
   static async start(...names: string[]): Promise<DebianSite> {
-    return DebianSite.startOn("bookworm", ...names);
+    return DebianSite.startOn({}, ...names);
   }
 
-  static async startOn(suite: "bookworm" | "trixie", ...names: string[]): Promise<DebianSite> {
-    const site = new DebianSite(await SystemdHosts.start(["laptop", ...names], { ...SOFTWARE, suite }));
+  static async startOn(
+    software: Software & { readonly runsContainers?: boolean },
+    ...names: string[]
+  ): Promise<DebianSite> {
+    const { suite = "bookworm", packages = [], installable = ["haproxy", "nginx"] } = software;
+    const system = { ...software, isBare: true, suite, packages: ["openssh-server", "sudo", ...packages], installable };
+    const site = new DebianSite(await SystemdHosts.start(["laptop", ...names], system));
     onTestFinished(async () => site.hosts.stop(), SETTLES_WITHIN_MS);
     const addUser = (name: string): string =>
       `useradd --create-home ${name} && echo '${name} ALL=NOPASSWD: ALL' >/etc/sudoers.d/${name}`;
@@ -89,6 +101,26 @@ export class DebianSite {
 
   host(name: string): SystemdHost {
     return this.hosts.host(name);
+  }
+
+  /** Copies a program from this computer's PATH, and returns its path on the hosts. */
+  shareProgram(name: string): string {
+    return this.hosts.share(execFileSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).trim());
+  }
+
+  /** Serves the manual's `my-bucket` with MinIO on the operator's computer, and exports its keys in the operator's shell. */
+  async startBucket(keys: { AWS_ACCESS_KEY_ID: string; AWS_SECRET_ACCESS_KEY: string }): Promise<void> {
+    const env = {
+      MINIO_ROOT_USER: keys.AWS_ACCESS_KEY_ID,
+      MINIO_ROOT_PASSWORD: keys.AWS_SECRET_ACCESS_KEY,
+      MINIO_UPDATE: "off",
+      HOME: "/root",
+    };
+    const passed = Object.keys(env).map((name) => `--setenv ${name}`);
+    const minio = `${this.shareProgram("minio")} server /srv/s3`;
+    await this.laptop.run(`mkdir -p /srv/s3/my-bucket && systemd-run ${passed.join(" ")} ${minio}`, { env });
+    await this.eventually(`curl -fsS ${BUCKET_URL}/minio/health/cluster`);
+    Object.assign(this.env, keys);
   }
 
   /** Runs a line in the operator's shell. */

@@ -34,9 +34,10 @@ const NEXT_FILE = "---\n";
 /** Enough for a proxy that chooses among three machines by chance. */
 const REQUESTS = 20;
 
-/** The first block of a page or section in this language, with the addresses of this fleet. */
-export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): string {
-  return inFleet(fleet, must(manualBlocks(page, language)[0], `a block in ${page}`));
+/** The first block of a page or section in this language that has the text `containing`, with the addresses of this fleet. */
+export function guideBlock(fleet: Fleet, page: string, language = "\\w+", containing = ""): string {
+  const block = manualBlocks(page, language).find((it) => it.includes(containing));
+  return inFleet(fleet, must(block, `a block in ${page}`));
 }
 
 /** `agents` are those that a proxy asks. */
@@ -81,7 +82,9 @@ export async function startTool(
   fleet: Fleet,
   tool: Tool,
   appPort: number,
-  config = tool === "prometheus" ? guideBlock(fleet, "operate/monitoring", "yaml") : proxyConfig(fleet, tool),
+  config = tool === "prometheus"
+    ? guideBlock(fleet, "operate/monitoring", "yaml", "http_sd")
+    : proxyConfig(fleet, tool),
 ): Promise<RunningTool> {
   const listen = `127.0.0.1:${await freePorts(1)}`;
   const dir = mkdtempSync(join(fleet.dir, tool));

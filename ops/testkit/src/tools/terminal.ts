@@ -6,12 +6,7 @@ import type { Runbook } from "./runbook.js";
 /** By a text of the page, such as an address or a placeholder, what stands for it here. */
 type Replacements = Readonly<Record<string, string>>;
 
-const START = [
-  "set -e -o pipefail",
-  'patina() { "$TERMINAL_NODE" "$TERMINAL_PATINA" "$@"; }',
-  // The real `npx` would take longer than the command, and would ask a registry in a directory without the package.
-  'npx() { test "$1" = patina; "$@"; }',
-];
+const START = ["set -e -o pipefail", 'patina() { "$TERMINAL_NODE" "$TERMINAL_PATINA" "$@"; }'];
 const SETS_VARIABLES = /^(export )?\w+=\S*( \w+=\S*)*$/;
 
 export class Terminal {

@@ -23,7 +23,8 @@ export const DISABLED: UnitState = { ...STOPPED, isEnabled: false };
 /** The name has the form `CLUSTER-N`. An active agent is ready, and reports the installed version. */
 export function agentOf(name: string, host: Partial<HostState> = {}, rest: Partial<Agent> = {}): Agent {
   const cluster = name.replace(/-\d+$/, "");
-  const state = { installed: OLD, agent: RUNNING, registrar: cluster === "global" ? DISABLED : RUNNING, ...host };
+  const registrar = cluster === "global" ? DISABLED : RUNNING;
+  const state = { installed: OLD, isHeld: false, agent: RUNNING, registrar, ...host };
   const readiness = state.agent.activity === "active" ? { ready: true, version: state.installed?.version } : undefined;
   return { cluster, name, address: `${name}.internal`, host: state, readiness, leases: {}, ...rest };
 }

@@ -10,7 +10,7 @@ import { HOSTS, STORE, UpgradeSite } from "../testing/upgrade-site.js";
 const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsSystemdHosts());
 const WORKER_UNITS = "patina-regional@iad patina-register@iad";
 const ALL_UNITS = `patina-global ${WORKER_UNITS}`;
-const [FAILED, UNREACHABLE, REFUSED, INTERRUPTED, KILLED] = [1, 4, 6, 130, 137];
+const [FAILED, USAGE, UNREACHABLE, REFUSED, INTERRUPTED, KILLED] = [1, 2, 4, 6, 130, 137];
 const CTRL_C = "kill -INT -- -$job";
 
 function expectExit({ status, stderr }: CommandResult, expected: number, ...texts: (string | RegExp)[]): void {
@@ -166,6 +166,25 @@ async function replaceBrokenBuild(fleet: UpgradeSite): Promise<void> {
   });
 }
 
+/** The agent crashes only once it has counted as ready, when its registrar is restarted. */
+async function tryLateCrash(fleet: UpgradeSite): Promise<void> {
+  const late = await fleet.variant("late", "touch usr/lib/patina/package/late");
+  const crash = "ssh root@iad-1.internal systemctl kill --signal KILL patina-regional@iad";
+  await expectUnchanged(fleet, ["iad-2", "iad-3"], async () => {
+    const result = await fleet.upgradeUntil(late, "iad-1.internal: restarting patina-register", crash);
+    expectExit(result, FAILED, /stopped at iad-1 .*patina-regional@iad.service has exited since it became ready/);
+  });
+  await fleet.site.host("iad-2").run("apt-mark hold patina");
+  await expectUnchanged(fleet, HOSTS, async () => {
+    expectExit(await fleet.upgrade(late, "--skip iad-9"), USAGE, "does not list iad-9");
+    expectExit(await fleet.upgrade(late, "--skip iad-3"), 0, "All hosts that were not skipped");
+    const plan = await fleet.upgrade(late, "--skip iad-3 --dry-run");
+    expectExit(plan, 0, /skip iad-2 of iad: .*apt-mark unhold/, /skip iad-3 of iad: --skip/);
+  });
+  await fleet.site.host("iad-2").run("apt-mark unhold patina");
+  expectExit(await fleet.upgrade(fleet.present), 0);
+}
+
 async function tryDuringRestore(fleet: UpgradeSite): Promise<void> {
   const { site } = fleet;
   for (const name of HOSTS) await site.host(name).run("systemctl stop patina-regional@iad");
@@ -201,6 +220,7 @@ async function damagedFleet(): Promise<void> {
   await tryRefusals(fleet);
   await upgradeDamagedRegion(fleet);
   await replaceBrokenBuild(fleet);
+  await tryLateCrash(fleet);
   await tryDuringRestore(fleet);
   await downgradeWhatIsReachable(fleet);
 }

@@ -4,6 +4,7 @@ import { hostStateIn, rejectionsIn } from "./host-scripts.js";
 
 const INSPECTED = `Welcome to this host
 status=installed
+want=hold
 version=0.7.0-1
 architecture=amd64
 build=abc
@@ -26,6 +27,7 @@ now=1500
 test("a host's state tells the installed package from the running one", () => {
   expect(hostStateIn(INSPECTED)).toEqual({
     installed: { version: "0.7.0", architecture: "amd64", build: "abc" },
+    isHeld: true,
     agent: { isEnabled: true, activity: "active", process: { isOfInstalledPackage: false, ageMs: 5000 }, restarts: 0 },
     registrar: { isEnabled: false, activity: "changing", process: undefined, restarts: 4 },
   });

@@ -31,7 +31,7 @@ unit() {
   echo "$1.program=$(readlink "/proc/$pid/exe")"
   echo "$1.started=$(ticks "$pid")"
 }
-dpkg-query --show --showformat 'status=\${db:Status-Status}\\nversion=\${Version}\\narchitecture=\${Architecture}\\n' patina 2>/dev/null || exit 0
+dpkg-query --show --showformat 'status=\${db:Status-Status}\\nwant=\${db:Status-Want}\\nversion=\${Version}\\narchitecture=\${Architecture}\\n' patina 2>/dev/null || exit 0
 [ -d /run/systemd/system ] || exit 0
 echo "build=$(dpkg-query --control-show patina md5sums 2>/dev/null | sha256sum | cut -d ' ' -f 1)"
 echo "program=$(readlink -f ${HOME}/current)/node"
@@ -61,6 +61,7 @@ export function hostStateIn(output: string): HostState {
   const build = field("status") === "installed" ? field("build") : undefined;
   return {
     installed: isAbsent ? undefined : { version, architecture: field("architecture"), build },
+    isHeld: field("want") === "hold",
     agent: unit("agent"),
     registrar: unit("registrar"),
   };

@@ -13,7 +13,18 @@ import {
   RUNNING,
   STOPPED,
 } from "../../../testing/upgrade-states.js";
-import { type Agent, directionOf, type Role, turnLines, turnsFor, whyUnready } from "./plan.js";
+import {
+  type Agent,
+  directionOf,
+  type Leases,
+  type Role,
+  ROLES,
+  sentinelsOf,
+  turnLines,
+  turnsFor,
+  whyRelapsed,
+  whyUnready,
+} from "./plan.js";
 
 const ALL = "install the package, restart the agent, restart the registrar";
 const YOUNG = { ...RUNNING, process: { isOfInstalledPackage: true, ageMs: 900 } };
@@ -115,6 +126,35 @@ test("an agent is ready only once it has reached a peer, if it has a ready one",
 });
 
 test("a registrar is not ready if all its leases have expired", () => {
-  expect(cause("registrar", { leases: { file: "silent" } })).toBe("it does not renew its lease for file");
+  expect(cause("registrar", { leases: { file: "silent" } })).toBe("it renews no lease");
   expect(cause("registrar", { leases: { file: "running", docker: "silent" } })).toBeUndefined();
+});
+
+test("a restarted registrar must renew the leases that it had, and only those", () => {
+  const after = (former: Leases, leases: Leases): string | undefined => {
+    const agent = agentOf("iad-1", {}, { leases });
+    return whyUnready(agent, "registrar", must(clustersOf([agent])[0], "a cluster"), former);
+  };
+  expect(after({ file: "silent" }, { file: "silent" })).toBeUndefined();
+  expect(after({ file: "running", docker: "running" }, { file: "running", docker: "silent" })).toBe(
+    "it no longer renews its lease for docker",
+  );
+});
+
+test.each([
+  ["is still running", { ...RUNNING, restarts: 2 }, undefined],
+  ["an operator has restarted", RUNNING, undefined],
+  ["an operator has switched off", DISABLED, undefined],
+  ["systemd has restarted", { ...RUNNING, restarts: 3 }, "has exited"],
+  ["systemd is about to restart", { ...CRASHING, restarts: 2 }, "has exited"],
+  ["systemd has given up", STOPPED, "has stopped"],
+])("a second look at a unit that %s", (_, unit, problem) => {
+  expect(whyRelapsed(unit, 2)).toBe(problem);
+});
+
+test("between turns, the oldest units of each cluster and the latest ones are looked at again", () => {
+  const ready = ["iad-1", "iad-2", "iad-3", "fra-1", "fra-2", "fra-3"].flatMap((name) =>
+    ROLES.map((role) => ({ name, cluster: name.slice(0, 3), role })),
+  );
+  expect(sentinelsOf(ready)).toEqual(ready.filter(({ name }) => ["iad-1", "fra-1", "fra-3"].includes(name)));
 });

@@ -28,6 +28,8 @@ export interface HostState {
   readonly installed:
     | { readonly version: string; readonly architecture: string; readonly build: string | undefined }
     | undefined;
+  /** Whether `apt-mark hold` forbids replacing the package. */
+  readonly isHeld: boolean;
   readonly agent: UnitState;
   readonly registrar: UnitState;
 }
@@ -51,9 +53,11 @@ export interface Agent extends Member {
   readonly cluster: string;
   readonly address: string;
   readonly host: HostState;
-  /** The state of each lease of the host's registrar, by its source of services. */
-  readonly leases: Readonly<Record<string, "running" | "silent">>;
+  readonly leases: Leases;
 }
+
+/** The state of each lease of a host's registrar, by its source of services. */
+export type Leases = Readonly<Record<string, "running" | "silent">>;
 
 export interface ClusterState {
   readonly cluster: string;
@@ -62,7 +66,8 @@ export interface ClusterState {
   readonly isRestoring: boolean;
 }
 
-export type Role = "agent" | "registrar";
+export const ROLES = ["agent", "registrar"] as const;
+export type Role = (typeof ROLES)[number];
 
 /** `wait` is for a unit that already runs the package, but is not ready. */
 export type Action = "none" | "wait" | "start" | "restart";
@@ -102,12 +107,15 @@ export function mayBeServing(agent: Agent): boolean {
   return agent.readiness?.ready ?? agent.host.agent.activity === "active";
 }
 
-/** Says why a unit does not count as ready on the installed package. Returns undefined if it does. */
-export function whyUnready(agent: Agent, role: Role, cluster: ClusterState): string | undefined {
+/**
+ * Says why a unit does not count as ready on the installed package. Returns undefined if it does. `former` are the leases
+ * from before the registrar's restart, if they are known.
+ */
+export function whyUnready(agent: Agent, role: Role, cluster: ClusterState, former: Leases = {}): string | undefined {
   const { process } = agent.host[role];
   if (process === undefined) return "it is not running";
   if (!process.isOfInstalledPackage) return "it does not run the installed package";
-  const cause = role === "agent" ? whyAgentUnready(agent, cluster) : whyRegistrarUnready(agent);
+  const cause = role === "agent" ? whyAgentUnready(agent, cluster) : whyRegistrarUnready(agent, former);
   return cause ?? (process.ageMs < STEADY_MS ? `it has run for less than ${STEADY_MS / 1000} s` : undefined);
 }
 
@@ -120,11 +128,34 @@ function whyAgentUnready(agent: Agent, cluster: ClusterState): string | undefine
   return isAlone ? "it has not reached any other agent of its cluster" : undefined;
 }
 
-/** One expired lease among others may belong to a source that the registrar no longer uses. */
-function whyRegistrarUnready({ leases }: Agent): string | undefined {
-  const states = Object.values(leases);
-  const isSilent = states.length > 0 && !states.includes("running");
-  return isSilent ? `it does not renew its lease for ${Object.keys(leases).join(" or ")}` : undefined;
+/**
+ * A lease that had expired before the restart says nothing about the package. Without that knowledge, one running lease is
+ * enough, because the others may belong to sources that the registrar no longer uses.
+ */
+function whyRegistrarUnready({ leases }: Agent, former: Leases): string | undefined {
+  const expired = Object.keys(leases).filter((source) => leases[source] === "silent");
+  if (Object.keys(former).length === 0)
+    return expired.length > 0 && !Object.values(leases).includes("running") ? "it renews no lease" : undefined;
+  const lost = expired.filter((source) => former[source] === "running");
+  return lost.length > 0 ? `it no longer renews its lease for ${lost.join(" and ")}` : undefined;
+}
+
+/** Says how a unit has failed since it was ready, with `restarts` as its count. An operator may switch it off meanwhile. */
+export function whyRelapsed(unit: UnitState, restarts: number): string | undefined {
+  if (unit.activity === "stopped") return unit.isEnabled ? "has stopped" : undefined;
+  return unit.restarts > restarts || unit.process === undefined ? "has exited" : undefined;
+}
+
+/**
+ * Picks the units to look at again between two turns, from those that have become ready, oldest first. A late crash shows
+ * first on those that have run longest, and looking at all would cost each turn a login to every host.
+ */
+export function sentinelsOf<Unit extends { readonly role: Role; readonly cluster: string }>(
+  ready: readonly Unit[],
+): Unit[] {
+  const oldest = (like: Unit): Unit | undefined =>
+    ready.find(({ role, cluster }) => role === like.role && cluster === like.cluster);
+  return ready.filter((unit, at) => oldest(unit) === unit || at >= ready.length - ROLES.length);
 }
 
 export function workFor(agent: Agent, cluster: ClusterState, { build }: PackageIdentity): Work {

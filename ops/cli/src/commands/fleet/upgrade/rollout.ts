@@ -4,6 +4,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, must } from "@patina/base";
 import { UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
+import { mapLimited } from "@patina/operator";
 import type { FleetHost } from "@patina/provisioning";
 import { monotonicMs } from "@patina/system";
 import { pc } from "../../../colours.js";
@@ -11,9 +12,21 @@ import { note } from "../../../output.js";
 import { installStep } from "../debian-package.js";
 import { runOverSsh, type Step } from "../ssh.js";
 import { logStep, PACKAGE_STEP_MS, restartStep, serviceOf } from "./host-scripts.js";
-import { type Agent, type Direction, isSwitchedOff, type Role, type Turn, whyUnready, workFor } from "./plan.js";
+import {
+  type Agent,
+  type Direction,
+  isSwitchedOff,
+  type Leases,
+  type Role,
+  ROLES,
+  type Turn,
+  type UnitState,
+  whyRelapsed,
+  whyUnready,
+  workFor,
+} from "./plan.js";
 import { lastHealthyAgent, unfinishedRestore } from "./refusals.js";
-import { type Cluster, observeAgent, observeCluster, type Site } from "./survey.js";
+import { type Cluster, CONNECTIONS_MAX, observeAgent, observeCluster, type Site } from "./survey.js";
 
 /** Each look at a starting unit is an SSH login. */
 const LOOK_EVERY_MS = 2000;
@@ -50,8 +63,19 @@ export async function takeCheckpoint({ cluster, fittest }: Cluster, direction: D
   }
 }
 
-/** Decides again from the present state, because much may have changed since the plan. Throws at the first failure. */
-export async function takeTurn(site: Site, listed: FleetHost, waitMs: number): Promise<void> {
+/** A unit that was ready on the package, with systemd's count of its restarts at that time. */
+export interface ReadyUnit {
+  readonly listed: FleetHost;
+  readonly cluster: string;
+  readonly role: Role;
+  readonly restarts: number;
+}
+
+/**
+ * Decides again from the present state, because much may have changed since the plan. Throws at the first failure, and
+ * otherwise returns the units that have become ready.
+ */
+export async function takeTurn(site: Site, listed: FleetHost, waitMs: number): Promise<ReadyUnit[]> {
   const agent = await observe(site, listed);
   const cluster = await observeCluster(site.fleet, listed.cluster);
   const work = workFor(agent, cluster, site.target);
@@ -61,12 +85,37 @@ export async function takeTurn(site: Site, listed: FleetHost, waitMs: number): P
     // The installation can take minutes, in which the other agents may have failed.
     assertMayRestart({ agent, work }, await observeCluster(site.fleet, listed.cluster));
   }
-  for (const role of ["agent", "registrar"] as const) {
+  const ready: ReadyUnit[] = [];
+  for (const role of ROLES) {
     const action = work[role];
     if (action === "none") continue;
     if (action !== "wait") await run(site, listed, restartStep(serviceOf(listed.cluster, role), action));
-    if (!isSwitchedOff(agent)) await untilReady(site, { listed, role, cluster }, waitMs);
+    if (isSwitchedOff(agent)) continue;
+    const former = action === "restart" ? agent.leases : {};
+    const { restarts } = await untilReady(site, { listed, role, cluster, former }, waitMs);
+    ready.push({ listed, cluster: listed.cluster, role, restarts });
   }
+  return ready;
+}
+
+/** Looks at the units again, and returns the first that has failed or is out of reach. A package may crash only late. */
+export async function findRelapse(
+  site: Site,
+  units: readonly ReadyUnit[],
+): Promise<{ listed: FleetHost; error: AppError } | undefined> {
+  const hosts = [...new Set(units.map(({ listed }) => listed))];
+  const observed = await mapLimited(hosts, async (listed) => observeAgent(site, listed), CONNECTIONS_MAX);
+  for (const { listed, role, restarts } of units) {
+    const agent = must(observed[hosts.indexOf(listed)], "the host's state");
+    if (agent instanceof AppError) return { listed, error: agent };
+    const problem = whyRelapsed(agent.host[role], restarts);
+    if (problem === undefined) continue;
+    const service = serviceOf(listed.cluster, role);
+    await runOverSsh(listed, site.user, logStep(service));
+    const message = `${listed.address}: ${service} ${problem} since it became ready`;
+    return { listed, error: new AppError("upgrade-failed", message, { hint: "Its log is above." }) };
+  }
+  return undefined;
 }
 
 function assertMayRestart(turn: Turn, cluster: Cluster): void {
@@ -91,9 +140,10 @@ interface Unit {
   readonly listed: FleetHost;
   readonly role: Role;
   readonly cluster: Cluster;
+  readonly former: Leases;
 }
 
-async function untilReady(site: Site, { listed, role, cluster }: Unit, waitMs: number): Promise<void> {
+async function untilReady(site: Site, { listed, role, cluster, former }: Unit, waitMs: number): Promise<UnitState> {
   const service = serviceOf(listed.cluster, role);
   const deadlineMs = monotonicMs() + waitMs;
   // systemd may reset its count at the restart, or carry it on.
@@ -102,8 +152,11 @@ async function untilReady(site: Site, { listed, role, cluster }: Unit, waitMs: n
     await delay(LOOK_EVERY_MS);
     const agent = await observe(site, listed);
     const hasPackage = agent.host.installed?.build === site.target.build;
-    const cause = hasPackage ? whyUnready(agent, role, cluster) : "the host has another package installed";
-    if (cause === undefined) return note(`${listed.address}: ${service} is ready`);
+    const cause = hasPackage ? whyUnready(agent, role, cluster, former) : "the host has another package installed";
+    if (cause === undefined) {
+      note(`${listed.address}: ${service} is ready`);
+      return agent.host[role];
+    }
     const { restarts } = agent.host[role];
     fewestRestarts = Math.min(fewestRestarts, restarts);
     const keepsExiting = restarts - fewestRestarts >= EXITS_MAX;

@@ -22,12 +22,14 @@ import { knowsLocalApps, type Rejection } from "./refusals.js";
 
 const TIMEOUT_MS = 3000;
 /** By default, a jump host's sshd begins to drop connections when ten are logging in. */
-const CONNECTIONS_MAX = 8;
+export const CONNECTIONS_MAX = 8;
 
 /** What all steps of one run share. */
 export interface Site {
   readonly fleet: Fleet;
   readonly hosts: readonly FleetHost[];
+  /** The addresses of the hosts that the operator wants skipped. */
+  readonly excluded: ReadonlySet<string>;
   readonly user: string;
   readonly target: DebianPackage;
 }
@@ -110,8 +112,10 @@ export async function observeAgent({ user }: Site, listed: FleetHost): Promise<A
 
 /** Throws if a host accepts the connection, but cannot be inspected, as when sudo asks for a password. */
 export async function surveyFleet(site: Site): Promise<Survey> {
-  const { fleet, hosts, target } = site;
-  const observed = await mapLimited(hosts, async (host) => observeAgent(site, host), CONNECTIONS_MAX);
+  const { fleet, hosts, excluded, target } = site;
+  const observe = async (host: FleetHost): Promise<Agent | AppError | string> =>
+    excluded.has(host.address) ? "--skip names its host" : observeAgent(site, host);
+  const observed = await mapLimited(hosts, observe, CONNECTIONS_MAX);
   const failure = observed.find((it) => it instanceof AppError && it.code !== "agent-unreachable");
   if (failure instanceof AppError) throw failure;
   const names = [...new Set(hosts.map(({ cluster }) => cluster))];
@@ -132,11 +136,17 @@ export async function surveyFleet(site: Site): Promise<Survey> {
 }
 
 /** Returns the agent, or the reason to skip it. */
-function usableAgent(agent: Agent | AppError | undefined, { architecture }: DebianPackage): Agent | string {
+function usableAgent(
+  agent: Agent | AppError | string | undefined,
+  { architecture, build }: DebianPackage,
+): Agent | string {
+  if (typeof agent === "string") return agent;
   if (agent === undefined) return "the fleet directory does not list it, as with any host that has enrolled itself";
   if (agent instanceof AppError) return agent.message;
-  const { installed } = agent.host;
+  const { installed, isHeld } = agent.host;
   if (installed === undefined) return "its host does not run Patina's Debian package under systemd";
+  if (isHeld && installed.build !== build)
+    return "its host holds the package, until you run `apt-mark unhold patina` there";
   return installed.architecture === architecture ? agent : `its host needs the package for ${installed.architecture}`;
 }
 

@@ -10,7 +10,7 @@ import { dirname, join, resolve } from "node:path";
 import { AppError, asAppError, EXIT, must } from "@patina/base";
 import { isAtLeast, shellWord, shortList } from "@patina/health";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
-import { FleetDir } from "@patina/provisioning";
+import { FleetDir, type FleetHost } from "@patina/provisioning";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../../../colours.js";
 import {
@@ -22,11 +22,20 @@ import { setInterruptMessage } from "../../../operations/interruption.js";
 import { CommandAuditEvent } from "../../../operations/operation.js";
 import { setTargetFleet } from "../../../operations/target-fleet.js";
 import { userName, withDir } from "../../../options/dir-option.js";
-import { parseDurationOption } from "../../../options/options.js";
+import { collect, parseDurationOption } from "../../../options/options.js";
 import { outputOption } from "../../../options/output-option.js";
 import { counted, note, type OutputFormat, print, renderTable } from "../../../output.js";
 import { readPatinaPackage } from "../debian-package.js";
-import { type Direction, directionOf, STEADY_MS, type Turn, turnLines, turnsFor, versionsOf } from "./plan.js";
+import {
+  type Direction,
+  directionOf,
+  sentinelsOf,
+  STEADY_MS,
+  type Turn,
+  turnLines,
+  turnsFor,
+  versionsOf,
+} from "./plan.js";
 import {
   combined,
   ignoredLocalApps,
@@ -36,7 +45,14 @@ import {
   skippedRelease,
   unfinishedRestore,
 } from "./refusals.js";
-import { type CheckpointOutcome, takeCheckpoint, takeTurn, whyNoCheckpoint } from "./rollout.js";
+import {
+  type CheckpointOutcome,
+  findRelapse,
+  type ReadyUnit,
+  takeCheckpoint,
+  takeTurn,
+  whyNoCheckpoint,
+} from "./rollout.js";
 import { type Cluster, findLocalApps, findRejections, type Site, type Survey, surveyFleet } from "./survey.js";
 
 const WAIT_MS = 300_000;
@@ -48,6 +64,7 @@ const IF_INTERRUPTED =
 interface UpgradeFlags extends DestructiveFlags {
   readonly dir: string;
   readonly sshUser: string;
+  readonly skip?: readonly string[];
   readonly wait: number;
   readonly output: OutputFormat;
 }
@@ -78,6 +95,7 @@ export function addUpgrade(fleet: Command): void {
         .argParser(userName)
         .default("root"),
     )
+    .option("--skip <agent>", "leave this agent's host unchanged (repeatable)", collect)
     .addOption(
       new Option("--wait <time>", "how long each agent and registrar may take to become ready")
         .argParser(parseWait)
@@ -96,7 +114,8 @@ function parseWait(text: string): number {
 async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   const target = readPatinaPackage(path);
   const dir = new FleetDir(flags.dir);
-  const site: Site = { fleet: dir.agents(), hosts: dir.read().machines, user: flags.sshUser, target };
+  const hosts = dir.read().machines;
+  const site: Site = { fleet: dir.agents(), hosts, excluded: excludedHosts(hosts, flags), user: flags.sshUser, target };
   setTargetFleet(resolve(flags.dir));
   useCaller(site.fleet, process.env);
 
@@ -115,6 +134,16 @@ async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   }
   report(run, progress);
   conclude(run);
+}
+
+/** A host has one package, so all its agents are skipped together. */
+function excludedHosts(hosts: readonly FleetHost[], { skip = [], dir }: UpgradeFlags): Set<string> {
+  const unknown = skip.filter((name) => !hosts.some((it) => it.name === name));
+  if (unknown.length > 0)
+    throw new AppError("bad-request", `--skip: ${dir} does not list ${shortList(unknown)}`, {
+      hint: "`patina fleet list` shows the agents' names. Agents that it does not list are always skipped.",
+    });
+  return new Set(hosts.filter(({ name }) => skip.includes(name)).map(({ address }) => address));
 }
 
 function noUsableHost({ skipped }: Survey, { dir, sshUser }: UpgradeFlags): AppError {
@@ -197,21 +226,32 @@ async function carryOut(run: Run, { checkpoints, outcomes }: Progress): Promise<
   const { site, turns, direction, flags } = run;
   for (const cluster of changedClusters(run))
     if (whyNoCheckpoint(cluster) === undefined) checkpoints.push(await takeCheckpoint(cluster, direction));
+  const ready: ReadyUnit[] = [];
   for (const [at, turn] of turns.entries()) {
+    const stopAt = ({ cluster, name }: FleetHost, cause: unknown): AppError => {
+      const failed = turns.find(({ agent }) => agent.cluster === cluster && agent.name === name);
+      outcomes.set(must(failed, "the agent's turn"), "failed");
+      const { code, message, hint = "" } = asAppError(cause);
+      const next = `To continue, run the same command again, with \`--skip ${name}\` to leave this host out.`;
+      return new AppError(code, `stopped at ${name} of ${cluster}: ${message}${exposedText(turns, at)}`, {
+        cause,
+        hint: `${hint} ${next} ${wayBack(run)}`.trim(),
+      });
+    };
     const { cluster, name } = turn.agent;
+    const listed = must(
+      site.hosts.find((it) => it.cluster === cluster && it.name === name),
+      "the agent's host",
+    );
     note(pc.bold(`${name} of ${cluster} (${at + 1} of ${turns.length})`));
     try {
-      const listed = site.hosts.find((it) => it.cluster === cluster && it.name === name);
-      await takeTurn(site, must(listed, "the agent's host"), flags.wait);
-      outcomes.set(turn, "done");
+      ready.push(...(await takeTurn(site, listed, flags.wait)));
     } catch (cause) {
-      outcomes.set(turn, "failed");
-      const { code, message, hint = "" } = asAppError(cause);
-      throw new AppError(code, `stopped at ${name} of ${cluster}: ${message}${exposedText(turns, at)}`, {
-        cause,
-        hint: `${hint} To continue, run the same command again. ${wayBack(run)}`.trim(),
-      });
+      throw stopAt(listed, cause);
     }
+    outcomes.set(turn, "done");
+    const relapse = await findRelapse(site, at === turns.length - 1 ? ready : sentinelsOf(ready));
+    if (relapse !== undefined) throw stopAt(relapse.listed, relapse.error);
   }
 }
 
@@ -226,7 +266,7 @@ function exposedText(turns: readonly Turn[], failedAt: number): string {
   return `\nThese agents were not restarted, but may get the package if they restart: ${shortList(exposed)}`;
 }
 
-function wayBack({ path, flags: { dir, sshUser }, site: { target }, survey }: Run): string {
+function wayBack({ path, flags: { dir, sshUser, skip = [] }, site: { target }, survey }: Run): string {
   const former = survey.agents.flatMap(versionsOf).find((it) => it !== target.version);
   if (former === undefined) return "To go back, run it with the package that the hosts had before.";
   const file = join(dirname(path), `patina_${former}-1_${target.architecture}.deb`);
@@ -234,6 +274,7 @@ function wayBack({ path, flags: { dir, sshUser }, site: { target }, survey }: Ru
     ...["patina", "fleet", "upgrade", file],
     ...(dir === (process.env["PATINA_FLEET_DIR"] ?? "patina-fleet") ? [] : ["--dir", dir]),
     ...(sshUser === "root" ? [] : ["--ssh-user", sshUser]),
+    ...skip.flatMap((name) => ["--skip", name]),
   ];
   const command = words.map((word) => (/^[\w./-]+$/.test(word) ? word : shellWord(word))).join(" ");
   return `To go back, run it with the package of ${former}: \`${command}\``;
@@ -260,7 +301,7 @@ function conclude({ site: { target }, survey, turns, direction }: Run): void {
   const left = survey.skipped.filter(({ needsNothing }) => !needsNothing).map(({ name }) => name);
   if (left.length > 0) {
     note(
-      `${counted(left.length, "skipped agent")} may not run ${target.version}: ${shortList(left)}. Run the command again once their hosts are reachable, or follow ops/guide/operate/upgrading.md#without-ssh.`,
+      `${counted(left.length, "skipped agent")} may not run ${target.version}: ${shortList(left)}. Run the command again once nothing makes it skip them, or follow ops/guide/operate/upgrading.md#without-ssh.`,
     );
     process.exitCode = EXIT.unreachable;
     return;

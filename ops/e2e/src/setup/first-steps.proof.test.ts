@@ -1,6 +1,6 @@
 /** Follows the first steps as printed, on bare hosts with the built Debian package. Only the bucket's URL is replaced. The fleet then meets faults. */
 import { needs, needsAll, thisPartOf } from "@patina/base/testing";
-import { needsSystemdHosts, Runbook } from "@patina/testkit";
+import { needsSystemdHosts } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.js";
 import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
@@ -15,13 +15,9 @@ const BOTH_MACHINES = /started +iad-2[^]*started +fra-1/;
 
 let site: DebianSite;
 
-function open(page: string): Runbook {
-  return new Runbook(page, async (...words) => site.attempt(`patina ${words.join(" ")}`));
-}
-
 /** A command that only reads is repeated until it prints the next of `outputs`. Every other command must succeed at once. */
 async function follow(section: string, ...outputs: RegExp[]): Promise<void> {
-  for (const line of open(`../guide/${section}`).left) {
+  for (const line of site.open(`../guide/${section}`).left) {
     if (/^(curl|patina status|patina apps)/.test(line)) await site.eventually(line, outputs.shift());
     else await site.run(withOwnBucket(line));
   }
@@ -32,18 +28,6 @@ async function startBucket(): Promise<void> {
   await site.startBucket(KEYS);
   const lines = Object.entries(KEYS).map(([name, value]) => `${name}='${value}'\n`);
   await site.run("tee global.env >fra.env", lines.join(""));
-}
-
-async function expectNoFailedRequest(during: () => Promise<void>): Promise<void> {
-  await site.run("touch asking");
-  const asking = site.attempt(
-    `while [ -e asking ]; do curl -s -m 20 -o /dev/null -w '%{http_code}\\n' ${PROXY} || true; sleep 0.2; done`,
-  );
-  await during();
-  await site.run("rm asking");
-  const statuses = (await asking).stdout.trim().split("\n");
-  console.log(`${statuses.length} requests`);
-  expect(statuses.filter((status) => status !== "200")).toEqual([]);
 }
 
 async function untilWell(): Promise<void> {
@@ -90,7 +74,7 @@ async function loseRegion(): Promise<void> {
   // These are refused until the other agents miss the host too.
   await site.eventually("patina workers remove router-4 --global --revoke");
   await site.eventually("patina workers remove fra-1 --region fra --revoke");
-  const page = open("lost-region#On new hosts, or from an earlier time");
+  const page = site.open("lost-region#On new hosts, or from an earlier time");
   page.skipTo("patina region restore");
   await page.next("region restore", { REGION: "fra" });
   await page.next("region restore", { REGION: "fra" });
@@ -115,24 +99,24 @@ test.for(thisPartOf(["bookworm", "trixie"] as const))(
     await site.run("cat >hello.toml", firstFile("toml"));
     await site.run("cat >haproxy.cfg", firstFile("haproxy"));
 
-    expect(open(`../guide/${ONE_REGION}`).left.slice(0, COMMANDS_MAX)).toContain(`curl -fsS ${PROXY}`);
+    expect(site.open(`../guide/${ONE_REGION}`).left.slice(0, COMMANDS_MAX)).toContain(`curl -fsS ${PROXY}`);
     await follow(ONE_REGION, /Welcome to nginx/, /iad +3 of 3/, /started +iad-2/);
     await expectSeedWithoutRestart();
     expect(await site.host("iad-1").run("patina status && patina apps resolve hello")).toMatch(/iad +3 of 3[^]*iad-2/);
     // HAProxy's main process stays root, and its child serves the requests.
     const uids = await site.host("iad-1").run("for pid in $(pidof haproxy); do grep ^Uid /proc/$pid/status; done");
     expect(uids).toMatch(/^Uid:\s+[1-9]/m);
-    await expectNoFailedRequest(async () => follow(ROUTERS));
+    await site.expectNoFailedRequest(PROXY, async () => follow(ROUTERS));
     await follow(SECOND_REGION, BOTH_MACHINES, /Welcome to nginx/, /global +4 of 4/);
     expect(await site.run("find . -name '*.machine'")).toBe("");
 
     await site.host("iad-2").run("systemctl start nginx");
     await useSharedHost();
-    await expectNoFailedRequest(async () => {
+    await site.expectNoFailedRequest(PROXY, async () => {
       await site.host("iad-2").reboot();
       await untilWell();
     });
     await losePower();
-    await expectNoFailedRequest(loseRegion);
+    await site.expectNoFailedRequest(PROXY, loseRegion);
   },
 );

@@ -4,7 +4,7 @@
  */
 import { must } from "@patina/base";
 import { needs, needsAll } from "@patina/base/testing";
-import { manualBlocks, needsSystemdHosts, Runbook } from "@patina/testkit";
+import { manualBlocks, needsSystemdHosts, type Runbook } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.js";
 
@@ -18,11 +18,7 @@ const OWN_PORTS_NOTE = "in use by the agent";
 
 let site: DebianSite;
 
-function open(section: string): Runbook {
-  return new Runbook(section, async (...words) => site.attempt(`patina ${words.join(" ")}`));
-}
-
-const readme = (section: string): Runbook => open(`../../README#${section}`);
+const readme = (section: string): Runbook => site.open(`../../README#${section}`);
 
 function commandOn(page: Runbook, command: string): string {
   return must(
@@ -87,7 +83,7 @@ async function setUpHosts(): Promise<void> {
 }
 
 async function followPortSteps(flags: string): Promise<void> {
-  for (const line of open("../guide/operate/install#If a port is taken").left) {
+  for (const line of site.open("../guide/operate/install#If a port is taken").left) {
     const { status, stderr } = await site.attempt(line.replace("--api-port 9080", flags));
     expect(status, stderr).toBe(0);
     expect(stderr).not.toContain(OWN_PORTS_NOTE);
@@ -102,7 +98,7 @@ async function expectListedEverywhere(hosts: readonly string[]): Promise<void> {
 }
 
 async function lookUpOverHttp(): Promise<void> {
-  const page = open("../guide/use/lookups#Finding where to connect");
+  const page = site.open("../guide/use/lookups#Finding where to connect");
   for (const command of ["patina token create", "cp"]) await site.run(commandOn(page, command));
   const withToken = commandOn(page, "curl -s --cacert");
   expect(await site.run(withToken)).toContain('"port":8000');
@@ -112,7 +108,7 @@ async function lookUpOverHttp(): Promise<void> {
 
 async function scrape(): Promise<void> {
   const section = "operate/monitoring#Prometheus and Grafana";
-  const page = open(`../guide/${section}`);
+  const page = site.open(`../guide/${section}`);
   for (const command of ["patina token create", "cp"]) await site.run(page.take(command));
   const [agents = "", sample = ""] = manualBlocks(section, "yaml");
   const access = agents.match(/(tls_config|authorization): .*/g)?.map((line) => `\n        ${line}`) ?? [];

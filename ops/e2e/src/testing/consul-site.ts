@@ -5,9 +5,9 @@ import { messageOf } from "@patina/base";
 import { expectThat, type Fleet, type Host, outputOf, type Service, until } from "@patina/testkit";
 import { WITHIN_MS } from "./replicas.js";
 
-const NO_UPDATES = { CHECKPOINT_DISABLE: "1" };
+export const NO_UPDATES = { CHECKPOINT_DISABLE: "1" };
 /** These would ask a cloud's metadata address. */
-const CLOUD_FINGERPRINTS = "env_aws,env_gce,env_azure,env_digitalocean";
+export const CLOUD_FINGERPRINTS = "env_aws,env_gce,env_azure,env_digitalocean";
 /** Nomad would leave control groups of its own on the computer. */
 const WITHOUT_CGROUPS = 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"';
 const WEB_SERVER = `const { NOMAD_IP_http: ip, NOMAD_PORT_http: port, TEXT } = process.env;

@@ -10,13 +10,14 @@ import {
   expectThat,
   outputOf,
   type Release,
+  Runbook,
   runCommand,
   type Software,
   type SystemdHost,
   SystemdHosts,
   until,
 } from "@patina/testkit";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 
 export const OPERATOR = "alice";
 export const SETTLES_WITHIN_MS = 120_000;
@@ -103,6 +104,11 @@ export class DebianSite {
     return this.hosts.host(name);
   }
 
+  /** Opens a page whose `patina` commands the operator runs. */
+  open(page: string): Runbook {
+    return new Runbook(page, async (...words) => this.attempt(`patina ${words.join(" ")}`));
+  }
+
   /** Copies a program from this computer's PATH, and returns its path on the hosts. */
   shareProgram(name: string): string {
     return this.hosts.share(execFileSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).trim());
@@ -141,6 +147,19 @@ export class DebianSite {
       (last = await this.attempt(line)).status === 0 && output.test(last.stdout);
     await until(() => `${line}: ${last.stdout}${last.stderr}`, succeeds, SETTLES_WITHIN_MS);
     return last.stdout;
+  }
+
+  /** Keeps requesting `url` from the operator's computer, whose shell expands it for each request. */
+  async expectNoFailedRequest(url: string, during: () => Promise<void>): Promise<void> {
+    await this.run("touch asking");
+    const asking = this.attempt(
+      `while [ -e asking ]; do curl -s -m 20 -o /dev/null -w '%{http_code}\\n' "${url}" || true; sleep 0.2; done`,
+    );
+    await during();
+    await this.run("rm asking");
+    const statuses = (await asking).stdout.trim().split("\n");
+    console.log(`${statuses.length} requests`);
+    expect(statuses.filter((status) => status !== "200")).toEqual([]);
   }
 
   /** Each agent runs as its own user, who can read that agent's key and none of the other agent's private files. */

@@ -93,6 +93,13 @@ export const PLANTED_IN_CLUSTERS = [
     file: `${AGENT}/replica/lost-writer-repair.ts`,
     from: " || version === this.#unsupplied.get(origin)",
     to: "",
+    test: `${AGENT}/replica/lost-writer-repair.test.ts`,
+  },
+  {
+    name: "agent: a change that has waited loses its dependencies",
+    file: `${AGENT}/replica/dependency-exchange.ts`,
+    from: "hasWaited ? this.#withThoseOfWaitingChanges() : this.#pending",
+    to: "hasWaited && false ? this.#withThoseOfWaitingChanges() : this.#pending",
     test: SEEDS,
   },
   {

@@ -11,7 +11,7 @@ test("the first seeds pass", () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(runSeed(seed).problems).toEqual([]);
 });
 
-test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691])(
+test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691, 972031])(
   "seed %i, which once left a dependency open, passes",
   (seed) => {
     expect(runSeed(seed).problems).toEqual([]);
@@ -22,10 +22,8 @@ test("a tombstone may expire at the age that another member reports for it (seed
   expect(runSeed(282657717).problems).toEqual([]);
 });
 
-test("a member stops waiting for a lost clone whose enlistment only that member has received (seed 972031)", () => {
-  const { problems, paths } = runSeed(972031);
-  expect(problems).toEqual([]);
-  expect(paths).toContain("what a lost node left owing was made up for");
+test("future-dated changes keep their dependencies, although their writer was taken for lost (seed 1995060046)", () => {
+  expect(runSeed(1995060046).problems).toEqual([]);
 });
 
 test("members drop dependencies on a lost node's versions, even if all members have such dependencies", () => {

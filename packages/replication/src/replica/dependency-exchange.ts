@@ -8,16 +8,21 @@
  *   was restored from an old copy. This class sends such reminders, but does not act on those that arrive.
  */
 import { type Heads, type NodeId, type OriginId, originNode, VERSION_MAX } from "@patina/base";
+import type { Inbox } from "@patina/gossip";
 import type { DatabasePort } from "../ports.js";
 import { missingDependencies } from "./held.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 
 export class DependencyExchange {
   readonly #database: DatabasePort;
+  readonly #inbox: Inbox;
   #pending = new Map<OriginId, number>();
+  /** The recorded dependencies on origins that still have changes in the inbox, such as future-dated ones. */
+  #ofWaitingChanges: Heads = new Map();
 
-  constructor(database: DatabasePort) {
+  constructor(database: DatabasePort, inbox: Inbox) {
     this.#database = database;
+    this.#inbox = inbox;
   }
 
   onReceived(dependencies: Heads): void {
@@ -31,13 +36,27 @@ export class DependencyExchange {
     }
   }
 
-  /** The dependencies that the database must record together with the next changes. */
-  get pending(): Heads {
-    return this.#pending;
+  /**
+   * The dependencies that the database must record together with changes of these origins. A change that has waited in
+   * the inbox brings its dependencies again, because the database may have given them up for lost meanwhile.
+   */
+  dueWith(origins: readonly OriginId[]): Heads {
+    const hasWaited = origins.some((origin) => this.#ofWaitingChanges.has(origin));
+    return hasWaited ? this.#withThoseOfWaitingChanges() : this.#pending;
   }
 
+  /** Call this once the database has recorded the dependencies. */
   clearPending(): void {
+    if (this.#pending.size === 0 && this.#ofWaitingChanges.size === 0) return;
+    const isWaiting = (origin: OriginId): boolean => !this.#inbox.bufferedVersions(origin).isEmpty;
+    this.#ofWaitingChanges = new Map([...this.#withThoseOfWaitingChanges()].filter(([origin]) => isWaiting(origin)));
     this.#pending = new Map();
+  }
+
+  #withThoseOfWaitingChanges(): Heads {
+    const all = new Map(this.#pending);
+    for (const [origin, version] of this.#ofWaitingChanges) all.set(origin, Math.max(version, all.get(origin) ?? 0));
+    return all;
   }
 
   remindWriter(peer: NodeId): ReplicaEffect[] {

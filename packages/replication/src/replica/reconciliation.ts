@@ -106,7 +106,7 @@ export class Reconciliation {
     this.#early = early;
     this.#tombstoneGc = tombstoneGc;
     this.#antiEntropy = new AntiEntropy(config.gossip, rng);
-    this.dependencies = new DependencyExchange(database);
+    this.dependencies = new DependencyExchange(database, inbox);
     this.#catchUp = new CatchUp(database, joining);
     this.#fullReports = new FullReportLimiter(config.gossip.syncTimeoutMs);
   }

@@ -131,9 +131,10 @@ export class RemoteChanges {
   #commit(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
     const { database, spread, reconciliation, planner } = this.#shared;
     try {
-      // Save the announced (`pending`) dependencies with the changes, so that a restart still knows what is missing.
+      // Save the announced dependencies with the changes, so that a restart still knows what is missing.
       const { dependencies } = reconciliation;
-      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
+      const due = dependencies.dueWith([...changes, ...empties].map(({ origin }) => origin));
+      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, due);
       dependencies.clearPending();
 
       // Only an original change has a `chain` hash. After a rebuilt change, more rows may be missing here, so a running

@@ -32,7 +32,12 @@ export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bun
 export { beginRound, hostsBehind, hostsInRound, nextRotationRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { checkStaged, type Received } from "./hosts/staging.js";
-export { ensureStartedSettings, settingsBeforeReload, settingsOfUnit } from "./hosts/started-settings.js";
+export {
+  ensureStartedSettings,
+  loadVariablesOfUnit,
+  settingsBeforeReload,
+  settingsOfUnit,
+} from "./hosts/started-settings.js";
 export { watchStart } from "./hosts/start-watch.js";
 export { createUser, giveRouterOwnUser } from "./hosts/create-users.js";
 export { hasSystemd, startService, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";

@@ -3,7 +3,13 @@
  * without starting it. The checks themselves are in @patina/provisioning. This file prints their findings, also for
  * `patina join`.
  */
-import { checkAgent, type Finding, settingsBeforeReload, settingsOfUnit } from "@patina/provisioning";
+import {
+  checkAgent,
+  type Finding,
+  loadVariablesOfUnit,
+  settingsBeforeReload,
+  settingsOfUnit,
+} from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { outputOption } from "../options/output-option.js";
@@ -29,7 +35,10 @@ function defineCheck(command: Command): void {
 
 async function check(file: string, { output }: { output: OutputFormat }): Promise<void> {
   const started = settingsBeforeReload(file, process.env);
-  const findings = await checkAgent(file, process.env, started ? { started } : { unitSettings: settingsOfUnit(file) });
+  // In a reload, systemd has already set the unit's variables.
+  const notes = started ? [] : loadVariablesOfUnit(file, process.env);
+  const options = started ? { started } : { unitSettings: settingsOfUnit(file) };
+  const findings = [...notes, ...(await checkAgent(file, process.env, options))];
   const isGood = findings.every(({ level }) => level === "note");
   print(output, { ok: isGood, findings }, () => findingsText(file, findings));
   if (!isGood) process.exitCode = EXIT_CONFIG;

@@ -5,12 +5,15 @@
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, join, resolve } from "node:path";
+import { messageOf } from "@patina/base";
+import { type Finding, note } from "../finding.js";
 import { home } from "../programs.js";
 import { intendedUserOf, readUnitProperties } from "./agent-user.js";
 import { readEnvironmentFile, type Variables } from "./environment-file.js";
 import { bytesOf, fleetVariableNames } from "./host-settings.js";
 import { needsRestart } from "./install.js";
+import { DEFAULT_DIRECTORIES } from "./systemd.js";
 import { agentServiceOf } from "./units.js";
 
 const RECORDS = "/run/patina-settings";
@@ -53,6 +56,23 @@ export function settingsOfUnit(config: string): StartedSettings | undefined {
   if (!existsSync(join(RECORDS, cluster))) return undefined;
   const property = readUnitProperties(agentServiceOf(cluster));
   return readRecord(cluster, property("InvocationID"), property("MainPID"));
+}
+
+/**
+ * If `config` is a unit's configuration file, adds the unit's variables to `env`, so that a check has the agent's
+ * credentials. Those that `env` already has are kept. Returns notes about the environment file.
+ */
+export function loadVariablesOfUnit(config: string, env: NodeJS.ProcessEnv): readonly Finding[] {
+  const stem = join(DEFAULT_DIRECTORIES.etc, basename(config, ".toml"));
+  if (resolve(config) !== `${stem}.toml`) return [];
+  try {
+    const { variables, findings } = readEnvironmentFile(bytesOf(`${stem}.env`), `${stem}.env`);
+    for (const [name, value] of Object.entries(variables)) env[name] ??= value;
+    return findings;
+  } catch (thrown) {
+    const text = `${messageOf(thrown)}, so this check lacks the agent's variables`;
+    return [{ ...note("environment", text), hint: "Run this command as root." }];
+  }
 }
 
 function readRecord(cluster: string, invocation: string, pid: string): StartedSettings | undefined {

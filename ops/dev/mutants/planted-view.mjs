@@ -91,7 +91,7 @@ export const PLANTED_VIEW = [
     file: "packages/router/src/lookups/unheard-regions.ts",
     from: "overdue: regionsWithoutHeartbeatFor(overdueMs)",
     to: "overdue: regionsWithoutHeartbeatFor(Infinity)",
-    test: FLEETS,
+    test: "packages/router/src/views/stale-router.test.ts",
   },
   {
     name: "view: a router searches no region whose members lag",

@@ -115,10 +115,8 @@ async function restartRegistrars(): Promise<void> {
 
 async function expectOtherFeatures(): Promise<void> {
   const script = `check {\n type = "script"\n command = "test"\n args = ["-e", "/root/well"]\n interval = "1s"\n timeout = "5s"\n }`;
-  await runIdleJob(
-    "mixed",
-    `service {\n name = "native"\n provider = "nomad"\n }\n service {\n name = "scripted"\n ${script}\n }`,
-  );
+  await runIdleJob("native", `service {\n name = "native"\n provider = "nomad"\n }`);
+  await runIdleJob("scripted", `service {\n name = "scripted"\n ${script}\n }`);
   await site.eventually("patina apps resolve scripted || true", /stopped +iad-1/);
   await first.run("touch well");
   await site.eventually("patina apps resolve scripted", /started +iad-1/);

@@ -125,6 +125,16 @@ async function scrape(): Promise<void> {
   await site.eventually(`${query} 'query=count(up{app="hello",worker="iad-3"})'`, /"1"\]/);
 }
 
+/** Prints the figures of "Ports and sizing" for a whole host. */
+async function printMemory(): Promise<void> {
+  const script = `for unit in patina-regional@iad patina-register@iad; do
+    for pid in $(cat /sys/fs/cgroup$(systemctl show --value -p ControlGroup $unit)/cgroup.procs); do
+      echo $unit $(grep -z '[.]js$' /proc/$pid/cmdline | xargs -0 basename) $(grep -E '^[RP]ss:' /proc/$pid/smaps_rollup)
+    done
+  done`;
+  for (const name of ["iad-1", "iad-2", "iad-3"]) console.log(`${name}\n${await site.host(name).run(script)}`);
+}
+
 /** The host has the same ports after a `join` without the flags. */
 async function enrolOnOtherPorts(): Promise<void> {
   await site.run("patina fleet add iad-3 --region iad --address iad-3.internal --signer --ssh");
@@ -153,6 +163,8 @@ test(
     await site.host("iad-3").run(`${IMPORT_IMAGE}\n${container}`);
     await expectListedEverywhere(["iad-1", "iad-2", "iad-3"]);
     await lookUpOverHttp();
+    await site.run("patina checkpoint create && patina verify --region iad");
+    await printMemory();
     await scrape();
 
     await followPortSteps("--gossip-port 9946");

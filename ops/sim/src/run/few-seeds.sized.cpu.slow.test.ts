@@ -11,7 +11,7 @@ test("the first seeds pass", () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(runSeed(seed).problems).toEqual([]);
 });
 
-test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691, 972031])(
+test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691])(
   "seed %i, which once left a dependency open, passes",
   (seed) => {
     expect(runSeed(seed).problems).toEqual([]);
@@ -20,6 +20,12 @@ test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691, 9720
 
 test("a tombstone may expire at the age that another member reports for it (seed 282657717)", () => {
   expect(runSeed(282657717).problems).toEqual([]);
+});
+
+test.each([317, 972031])("members may go on waiting for versions that only a lost node held (seed %i)", (seed) => {
+  const { problems, paths } = runSeed(seed);
+  expect(problems).toEqual([]);
+  expect(paths).toContain("rows waited for what a lost node alone held");
 });
 
 test("future-dated changes keep their dependencies, although their writer was taken for lost (seed 1995060046)", () => {

@@ -5,8 +5,8 @@ import { failureText } from "../run/failure.js";
 import { runSeed } from "../run/run-seed.js";
 
 const SEEDS_PER_TEST = 50;
-/** About one seed in a thousand takes it, so `few-seeds.sized.cpu.slow.test.ts` has a plan that does. */
-const NEEDS_A_PLAN = "a start was numbered below one that was gone";
+/** Only one seed in hundreds takes these paths, so `few-seeds.sized.cpu.slow.test.ts` has a case for each. */
+const RAREST = new Set(["a start was numbered below one that was gone", "rows waited for what a lost node alone held"]);
 
 /** Includes seed `last`. */
 export function testSeeds(from: number, last: number): void {
@@ -23,6 +23,6 @@ export function testSeeds(from: number, last: number): void {
     });
   });
   test("the seeds take every rare path", () => {
-    expect(tally.missed().filter((path) => path !== NEEDS_A_PLAN)).toEqual([]);
+    expect(tally.missed().filter((path) => !RAREST.has(path))).toEqual([]);
   });
 }

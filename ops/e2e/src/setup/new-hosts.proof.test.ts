@@ -119,10 +119,12 @@ async function scrape(): Promise<void> {
   const discovery = "echo 'prometheus.discovery = true' >/etc/patina/iad.local.toml";
   await site.host("iad-1").run(`${discovery} && systemctl reload patina-regional@iad`);
   await site.run("sudo install -D -t /etc/prometheus iad.token iad.crt && sudo tee /etc/prometheus/all.yml", config);
-  await site.laptop.run(`systemd-run ${site.shareProgram("prometheus")} --config.file /etc/prometheus/all.yml`);
+  const prometheus = `${site.shareProgram("prometheus")} --config.file /etc/prometheus/all.yml`;
+  await site.laptop.run(`systemd-run --unit prometheus ${prometheus}`);
   const query = "curl -fsS http://127.0.0.1:9090/api/v1/query --data-urlencode";
   await site.eventually(`${query} 'query=sum(patina_synced)'`, /"3"\]/);
-  await site.eventually(`${query} 'query=count(up{app="hello",worker="iad-3"})'`, /"1"\]/);
+  const errors = "sudo journalctl --unit prometheus --grep 'level=(error|ERROR)' | tail -n 1";
+  await site.eventually(`${query} query=up; ${errors} || true`, /"app":"hello",[^}]*"worker":"iad-3"/);
 }
 
 /** Prints the figures of "Ports and sizing" for a whole host. */

@@ -114,7 +114,8 @@ async function restartRegistrars(): Promise<void> {
 }
 
 async function expectOtherFeatures(): Promise<void> {
-  const script = `check {\n type = "script"\n command = "test"\n args = ["-e", "/root/well"]\n interval = "1s"\n timeout = "5s"\n }`;
+  // `ls` fails with status 2. Status 1 would be only a warning.
+  const script = `check {\n type = "script"\n command = "ls"\n args = ["/root/well"]\n interval = "1s"\n timeout = "5s"\n }`;
   await runIdleJob("native", `service {\n name = "native"\n provider = "nomad"\n }`);
   await runIdleJob("scripted", `service {\n name = "scripted"\n ${script}\n }`);
   await site.eventually("patina apps resolve scripted || true", /stopped +iad-1/);

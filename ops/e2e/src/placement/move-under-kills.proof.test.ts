@@ -21,7 +21,10 @@ interface Endpoint {
 
 interface Placement {
   readonly endpoints?: readonly Endpoint[];
-  readonly regions: readonly { readonly hosts?: Readonly<Record<string, object>> }[];
+  readonly regions: readonly {
+    readonly hosts?: Readonly<Record<string, object>>;
+    readonly out?: { readonly suspected?: readonly string[] };
+  }[];
 }
 
 async function placementOf(app: string): Promise<Placement> {
@@ -47,8 +50,10 @@ test("100 machines move while agents are killed, and every answer has each of th
     for (; !isOver; looks++) {
       const { endpoints = [], regions } = await placementOf("busy");
       const found = new Set(endpoints.map(({ id }) => id)).size;
-      // The machines of a worker that is down are missing until it is back.
-      const isWhole = regions.every(({ hosts = {} }) => Object.keys(hosts["worker"] ?? {}).length === 0);
+      // The machines of a worker that is down or suspected are missing until it is back.
+      const isWhole = regions.every(
+        ({ hosts = {}, out }) => Object.keys(hosts["worker"] ?? {}).length === 0 && (out?.suspected ?? []).length === 0,
+      );
       if (found !== endpoints.length || found === 0 || (isWhole && found < ids.length))
         wrong.push(`${found} of ${endpoints.length}`);
       await new Promise((resolve) => setTimeout(resolve, 100));

@@ -72,7 +72,8 @@ test(
     const { unanswered } = await border();
     await addApps(worker, APPS - PUBLISHED_SLOWLY, APPS);
     await untilIndexed(router, APPS);
-    await untilAudits((await audits()) + 1);
+    // The first audit reads rows for longer than the interval, so the second follows it without a pause to measure in.
+    await untilAudits((await audits()) + 2);
     for (let i = 0; i < 3; i++) {
       const before = link.bytes;
       await untilAudits((await audits()) + 1);

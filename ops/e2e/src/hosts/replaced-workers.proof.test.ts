@@ -29,6 +29,8 @@ test("a region of five replaces 50 hosts, loses no row, forgets deletions, and n
   for (let n = 1; n <= REPLACED; n++) {
     await churn(nth(0), `last-${n}`);
     await fleet.untilEqual("iad", WITHIN_MS);
+    // A fast computer would otherwise kill hosts sooner than their deaths are recorded, until the rest lack a majority.
+    await untilOthersDeparted(fleet.hosts("iad"), 2);
     await Promise.all([churn(nth(2), `during-${n}`), fleet.replace(nth(0), n % 3 === 0 ? "stop" : "kill")]);
     if (n % A_DAY !== 0 && n !== REPLACED) continue;
     await untilOthersDeparted(fleet.hosts("iad"));

@@ -41,15 +41,18 @@ async function untilEqual(health = "passing"): Promise<void> {
   await expect.poll(listed, SOON).toEqual([...serving].map((pod) => `${pod.join(" ")} ${health}`).sort());
 }
 
+const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
+
 /** The pods outlast ten minutes of silence, and not sixteen. */
 async function expectOutlasting(): Promise<void> {
-  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
   // Without its API server, a registrar vouches for another minute.
   await expect.poll(status, { ...SOON, timeout: 180_000 }).toContain("cluster east, so they stay as last known");
   await fleet.skip({ seconds: 600 });
   await untilEqual();
   await fleet.skip({ seconds: 360 });
   await untilEqual("critical");
+  // Findings lag behind the leases, and the next silence must not be confused with this one.
+  await expect.poll(status, SOON).toContain("cluster east, so they count as unhealthy");
 }
 
 describe("the registrar of a cluster", needs(...KUBERNETES_PROGRAMS), () => {

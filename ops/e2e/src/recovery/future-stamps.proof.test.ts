@@ -89,7 +89,9 @@ test.each([2, YEAR_HOURS])(
       await expectFinding(newcomer, "rows that the cluster may be missing were saved");
       expect(await aheadMsAt(fleet, newcomer)).toBeLessThan(1000);
       expect(salvageAt(newcomer)).toContain("held-back");
-      await outputOf(fleet.patina("salvage", "dismiss", "--region", "iad", "--agent", newcomer.name));
+      // The command finds the newcomer by its name, which may not have reached the other agent yet.
+      const dismiss = ["salvage", "dismiss", "--region", "iad", "--agent", newcomer.name];
+      await until("the rows are dismissed", async () => succeeds(outputOf(fleet.patina(...dismiss))));
 
       ahead.command = agentCommand(ahead.role, ahead.config, fleet.installed);
       ahead.launch();

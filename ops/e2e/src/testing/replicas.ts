@@ -47,9 +47,12 @@ const DEPARTED = "SELECT substr(node, 1, 32) FROM _patina_rows__patina_members W
 
 export const enlistedAt = (host: Host): number => count(host, ENLISTED);
 
-/** Waits until these hosts count only each other in majorities. */
-export async function untilOthersDeparted(hosts: readonly Host[]): Promise<void> {
-  const isDone = (host: Host): boolean => count(host, `${ENLISTED} AND node NOT IN (${DEPARTED})`) === hosts.length;
+/** Waits until these hosts count only each other in majorities, and at most `othersMax` further hosts. */
+export async function untilOthersDeparted(hosts: readonly Host[], othersMax = 0): Promise<void> {
+  const isDone = (host: Host): boolean => {
+    const others = count(host, `${ENLISTED} AND node NOT IN (${DEPARTED})`) - hosts.length;
+    return others >= 0 && others <= othersMax;
+  };
   await until("the departures are recorded", () => hosts.every(isDone), WITHIN_MS);
 }
 

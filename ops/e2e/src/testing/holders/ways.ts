@@ -105,6 +105,7 @@ function bodiesAt(target: Target, region: string): Readonly<Record<string, unkno
     repairBucket: { table, bucket: 1 },
     setAutoRemove: { after_seconds: null },
     changeLocalApps: { remove: ["none"] },
+    checkRestore: { bytes: 0 },
     renewRegistrar: {},
     reportUnreadableSource: { error: "none", seconds: 0 },
     stepMove: { kind: "take", id: ROW_ID },

@@ -139,29 +139,34 @@ function ownershipOverride({ claim, asOwner }: RowWrite): Pick<PendingRow, "isCl
 
 // Which row an object writes, and whether its conditions hold.
 
+/** A list may have any number of unchanged objects. Further targets are computed twice, because each takes much memory. */
+const KEPT_TARGETS_MAX = 10_000;
+
 /**
  * Reduces the writes to one per row, because a change can hold only one state of a row. The last write wins, unless it
  * has an older explicit timestamp.
  */
-function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Iterable<Target> {
-  if (writes.length === 1) return writes.map((write) => targetOf(write, tables));
-  const targets = new Map<string, Target>();
+function* targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<Target> {
+  if (writes.length === 1) return yield* writes.map((write) => targetOf(write, tables));
+  const targets = new Map<string, Target | RowWrite>();
+  const resolved = (kept: Target | RowWrite): Target => ("keyBytes" in kept ? kept : targetOf(kept, tables));
   const writesByRow = new Map<string, RowWrite[]>();
   for (const write of writes) {
     const target = targetOf(write, tables);
     const id = rowId(write.table, target.keyBytes);
-    const earlier = targets.get(id);
-    if (earlier === undefined) {
-      targets.set(id, target);
+    const kept = targets.get(id);
+    if (kept === undefined) {
+      targets.set(id, targets.size < KEPT_TARGETS_MAX ? target : write);
       continue;
     }
+    const earlier = resolved(kept);
     const allWrites = writesByRow.get(id) ?? [earlier.write];
     writesByRow.set(id, allWrites);
     allWrites.push(write);
     const winner = hasOlderStamp(write, earlier.write) ? earlier : target;
     targets.set(id, { ...winner, allWrites });
   }
-  return targets.values();
+  for (const kept of targets.values()) yield resolved(kept);
 }
 
 function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {

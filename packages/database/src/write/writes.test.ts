@@ -96,6 +96,17 @@ describe("whole objects", () => {
     expect(database.read("SELECT * FROM k")).toEqual([[5n, 1n]]);
   });
 
+  test("are written at the end of a very long list, if the others change nothing", () => {
+    const database = node();
+    const absent = Array.from({ length: 12_000 }, (_, n) => row({ id: `absent-${n}` }, { deleted: true }));
+    const ending = [row({ id: "j", a: "once" }), row({ id: "k", a: "first" }), row({ id: "k", a: "last" })];
+    expect(codeOf(put(database, ...absent, ...ending))).toBe("ok");
+    expect(all(database)).toEqual([
+      ["j", "once", null],
+      ["k", "last", null],
+    ]);
+  });
+
   test("keep the later of two writes to one row, here and everywhere", () => {
     const [a, b] = [node(), node()];
     for (const value of ["1", "2"]) {

@@ -27,7 +27,7 @@ export { checkShellOnlyVariables, readEnvironmentFile } from "./hosts/environmen
 export { withHost } from "./hosts/fleet-growth.js";
 export { grantAgentsReadAccess, restrictEnvironmentFiles } from "./hosts/host-access.js";
 export { bytesOf, installRegisterFlags, planVariables, variablesSchema } from "./hosts/host-settings.js";
-export { installJoinBundle, planConfig } from "./hosts/install.js";
+export { DEFAULT_DIRECTORIES, installJoinBundle, planConfig } from "./hosts/install.js";
 export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bundle.js";
 export { beginRound, hostsBehind, hostsInRound, nextRotationRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
@@ -40,7 +40,7 @@ export {
 } from "./hosts/started-settings.js";
 export { watchStart } from "./hosts/start-watch.js";
 export { createUser, giveRouterOwnUser } from "./hosts/create-users.js";
-export { hasSystemd, startService, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";
+export { hasSystemd, startService } from "./hosts/systemd.js";
 export { agentServiceOf, unitsOf } from "./hosts/units.js";
 export { home, PROGRAMS } from "./programs.js";
 export {

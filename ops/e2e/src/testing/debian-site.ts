@@ -17,7 +17,7 @@ import {
   SystemdHosts,
   until,
 } from "@patina/testkit";
-import { expect, onTestFinished } from "vitest";
+import { onTestFinished } from "vitest";
 
 export const OPERATOR = "alice";
 export const SETTLES_WITHIN_MS = 120_000;
@@ -159,7 +159,8 @@ export class DebianSite {
     await this.run("rm asking");
     const statuses = (await asking).stdout.trim().split("\n");
     console.log(`${statuses.length} requests`);
-    expect(statuses.filter((status) => status !== "200")).toEqual([]);
+    const failures = statuses.filter((status) => status !== "200");
+    expectThat(failures.length === 0, `${failures.length} requests failed, with the statuses ${failures.join(", ")}`);
   }
 
   /** Each agent runs as its own user, who can read that agent's key and none of the other agent's private files. */

@@ -19,6 +19,9 @@ export interface Directories {
   readonly data: string;
 }
 
+/** The default directories, which are hard-coded in the units. */
+export const DEFAULT_DIRECTORIES: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
+
 interface Installed {
   /** The configuration was changed by hand since it was written, and stays as it is. */
   readonly isKept: boolean;

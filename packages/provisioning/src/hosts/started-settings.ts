@@ -12,8 +12,7 @@ import { home } from "../programs.js";
 import { intendedUserOf, readUnitProperties } from "./agent-user.js";
 import { readEnvironmentFile, type Variables } from "./environment-file.js";
 import { bytesOf, fleetVariableNames } from "./host-settings.js";
-import { needsRestart } from "./install.js";
-import { DEFAULT_DIRECTORIES } from "./systemd.js";
+import { DEFAULT_DIRECTORIES, needsRestart } from "./install.js";
 import { agentServiceOf } from "./units.js";
 
 const RECORDS = "/run/patina-settings";

@@ -15,7 +15,7 @@ import { syncTreeToDisk, writePublic } from "@patina/system";
 import { home } from "../programs.js";
 import { intendedUserOf } from "./agent-user.js";
 import { grantAgentsReadAccess } from "./host-access.js";
-import type { Directories } from "./install.js";
+import { DEFAULT_DIRECTORIES, type Directories } from "./install.js";
 import { type StartWaitOptions, watchStart } from "./start-watch.js";
 import { ensureStartedSettings, isAgentOutdated, runsWithOtherValues } from "./started-settings.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
@@ -28,8 +28,6 @@ const UNITS = "/etc/systemd/system";
  */
 const PACKAGED_UNITS = "/lib/systemd/system";
 const DROP_IN = "patina-paths.conf";
-/** The default directories, which are hard-coded in the units. */
-export const DEFAULT_DIRECTORIES: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
 
 export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");

@@ -32,7 +32,7 @@ export { becomeExpendable } from "./threads/expendable.js";
 export { serveOneRequest, OneShotProcess } from "./threads/one-shot-process.js";
 export { serveRequests } from "./threads/rpc-server.js";
 export { RpcWorker } from "./threads/rpc-worker.js";
-export { limitHeapGrowth } from "./heap-growth.js";
+export { limitHeapGrowth, YOUNG_HEAP_FLAG } from "./heap-growth.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
 export { hostCaContext, hostCaCertificates } from "./host-authorities.js";
 export { type HostSettings, hostSettings } from "./host-settings.js";

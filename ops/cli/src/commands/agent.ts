@@ -11,6 +11,7 @@ import { EXIT } from "@patina/base";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { PROGRAMS } from "@patina/provisioning";
+import { YOUNG_HEAP_FLAG } from "@patina/system";
 import type { Command } from "commander";
 import { z } from "zod";
 
@@ -44,7 +45,7 @@ async function runAgent(config: string): Promise<void> {
  * exits with the agent's status.
  */
 export async function keepAgentRunning(config: string): Promise<void> {
-  const args = [programOf(config), "--config", config, "--exit-with-parent"];
+  const args = [YOUNG_HEAP_FLAG, programOf(config), "--config", config, "--exit-with-parent"];
   for (let shouldStart = true; shouldStart;) {
     const agent = spawn(process.execPath, args, { stdio: ["pipe", "inherit", "pipe"] });
     let stderrTail = "";

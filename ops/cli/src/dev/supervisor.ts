@@ -8,6 +8,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { PROGRAMS } from "@patina/provisioning";
+import { YOUNG_HEAP_FLAG } from "@patina/system";
 import type { Layout, PlacedAgent } from "./layout.js";
 
 const RESTART_AFTER_MS = 1000;
@@ -102,7 +103,8 @@ export class Supervisor {
       throw new AppError("internal", "the agents are not built", { hint: "npm run build" });
     const log = openSync(agent.log, "a");
     // The agent exits when its standard input closes, so it cannot outlive this process, even after a crash.
-    const started = spawn(process.execPath, [PROGRAMS[agent.role], "--config", agent.config, "--exit-with-parent"], {
+    const args = [YOUNG_HEAP_FLAG, PROGRAMS[agent.role], "--config", agent.config, "--exit-with-parent"];
+    const started = spawn(process.execPath, args, {
       stdio: ["pipe", log, log],
       detached: true, // Keeps Ctrl-C from the agents: this process receives it and stops them in order.
     });

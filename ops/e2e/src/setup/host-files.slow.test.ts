@@ -4,6 +4,7 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { home, PROGRAMS, unitsOf } from "@patina/provisioning";
+import { YOUNG_HEAP_FLAG } from "@patina/system";
 import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, expect, test } from "vitest";
 
@@ -97,6 +98,10 @@ test("local settings and the unit's environment count, and survive a join", asyn
   expect(await joinRouter()).toMatchObject({ status: 78, stderr: expect.stringContaining('global.env:2: "export"') });
 });
 
+test("the image limits an agent's heap as the units do", () => {
+  expect(readFileSync(join(home, "infra/images/Dockerfile"), "utf8")).toContain(`"node", "${YOUNG_HEAP_FLAG}"]`);
+});
+
 test("the units run the programs of this installation", () => {
   for (const [cluster, service] of [
     ["iad", "patina-regional@iad"],
@@ -106,7 +111,7 @@ test("the units run the programs of this installation", () => {
     const program = PROGRAMS[cluster === "global" ? "global" : "regional"];
     expect([unit.service, unit.text]).toEqual([
       service,
-      expect.stringContaining(`ExecStart=${process.execPath} ${program} --config`),
+      expect.stringContaining(`ExecStart=${process.execPath} ${YOUNG_HEAP_FLAG} ${program} --config`),
     ]);
     expect(unit.text).toContain(`WorkingDirectory=${home}\n`);
     expect(unit.text).not.toContain("/opt/patina");

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import type { Role } from "@patina/security";
+import { YOUNG_HEAP_FLAG } from "@patina/system";
 
 export const CHECKOUT = resolve(import.meta.dirname, "../../../..");
 
@@ -33,5 +34,6 @@ export function patinaCommand(release: string, ...args: readonly string[]): Comm
 
 /** The agent ends with the process that has started it, however that ends. */
 export function agentCommand(role: Role, config: string, release = CHECKOUT): CommandLine {
-  return [nodeOf(release), join(release, role, "bundle/main.js"), "--config", config, "--exit-with-parent"];
+  const main = join(release, role, "bundle/main.js");
+  return [nodeOf(release), YOUNG_HEAP_FLAG, main, "--config", config, "--exit-with-parent"];
 }

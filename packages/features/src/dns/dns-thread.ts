@@ -34,7 +34,7 @@ export interface DnsThread {
   close(): Promise<void>;
 }
 
-/** Limits how far the heap grows under heavy traffic. */
+/** Limits how far the heap grows under heavy traffic, unless `YOUNG_HEAP_FLAG` has set a limit for all threads. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
 /** The longest wait for the peers' writes after a stall. An agent that cannot catch up must still answer. */

@@ -22,6 +22,7 @@ import { note } from "../output.js";
 type RegisterFlags = WorkerFlags & KubernetesFlags & { readonly kubernetes?: string };
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
+const DOCKER_SOCKET = "/var/run/docker.sock";
 const NAME_A_SOURCE = "Add --docker, --services DIR, --consul or --from-consul.";
 
 export function addRegister(program: Command): void {
@@ -57,9 +58,7 @@ export function addRegister(program: Command): void {
 
 function withFlags(command: Command): Command {
   return command
-    .addOption(
-      new Option("--docker [socket]", "register the containers of Docker or Podman").preset("/var/run/docker.sock"),
-    )
+    .addOption(new Option("--docker [socket]", "register the containers of Docker or Podman").preset(DOCKER_SOCKET))
     .option("--internal", "register the containers' own addresses instead of published ports")
     .addOption(
       new Option("--network <name>", "use the containers' own addresses in this network").implies({ internal: true }),
@@ -162,6 +161,11 @@ async function registerWorker(flags: WorkerFlags): Promise<void> {
   const client = new PatinaClient(flags.agent ?? localAgent());
   if (flags.leave === true) return leave(describeWorker(client, await identify(client, flags.address), flags));
 
+  const { DOCKER_HOST: dockerHost = "" } = process.env;
+  if (flags.docker === DOCKER_SOCKET && dockerHost !== "" && dockerHost !== `unix://${DOCKER_SOCKET}`)
+    say(
+      `The registrar ignores DOCKER_HOST, and reads ${DOCKER_SOCKET}. For another engine, give its socket to --docker.`,
+    );
   const stop = stopAtSignals();
   const self = await waitForAgent(async () => identify(client, flags.address), say, stop.signal);
   if (self === undefined) return; // A signal arrived while waiting for the agent.

@@ -68,3 +68,11 @@ test("a source that was never read gives a warning, and one with rows explains t
   await ofPodman.stop();
   for (const worker of ["iad-1", "iad-2"]) await expect.poll(async () => findingsOf(worker), SOON).toEqual([]);
 });
+
+test("a registrar says that it ignores DOCKER_HOST", async () => {
+  // It reads no engine until it has reached its agent, which does not exist.
+  const args = [PATINA, "register", "--docker", "--agent", `unix:${join(fleet.dir, "no-agent.sock")}`];
+  const started = startProgram(process.execPath, args, { DOCKER_HOST: `unix://${join(fleet.dir, "other.sock")}` });
+  onTestFinished(async () => started.stop());
+  await expect.poll(started.output, SOON).toContain("ignores DOCKER_HOST");
+});

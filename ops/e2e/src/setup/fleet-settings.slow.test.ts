@@ -111,6 +111,23 @@ test("two listeners of a host cannot get one port", async () => {
   await expectRefused("fleet init --dns 127.0.0.1:9080", "DNS would both use port 9080");
 });
 
+test("a host cannot take the port of its registrar's Consul API", async () => {
+  const again = "fleet add iad worker --address 127.0.0.1 --api-port";
+  await outputOf(patina("fleet init iad --register", "--consul --docker"));
+  await expectRefused(`${again} 8500`, "the registrar's Consul API would both use port 8500");
+  await outputOf(patina("fleet init --register", "--consul-catalog http://127.0.0.1:8500 --consul 127.0.0.1:8501"));
+  await expectRefused(`${again} 8501`, "the registrar's Consul API would both use port 8501");
+  await add("iad", "worker", "127.0.0.1 --api-port 8500");
+  await expectRefused("fleet init --register --consul", "the registrar's Consul API would both use port 8500");
+});
+
+test("the command says when new flags drop some of the registrars' former ones", async () => {
+  await outputOf(patina("fleet init iad --register --docker"));
+  expect((await patina("fleet init --register", "--docker --consul")).stderr).not.toContain("flags were");
+  const { stderr } = await patina("fleet init --register --consul");
+  expect(stderr).toContain("flags were '--docker --consul', and are now '--consul'");
+});
+
 test(
   "the last release rejects a fleet directory for as long as it has chosen ports",
   needsRelease(LAST_RELEASE),

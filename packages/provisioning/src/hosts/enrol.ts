@@ -70,7 +70,7 @@ export async function enrol(enrolment: Enrolment): Promise<Received> {
   // A new key is saved at once, so that the host applies as the same node after an interruption.
   if (!hasEnrolledBefore) writeTo(home);
   const host = { cluster, name, address, ports: choosePorts(enrolment, config) };
-  checkPorts({ machines: [host], dns: fleet.dns });
+  checkPorts([host], fleet);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
   const bundle = { ...enrolledBundleFor(fleet, host, keyName), register: fleet.register };
   const finish = (): void => {

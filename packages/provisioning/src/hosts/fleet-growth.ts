@@ -51,27 +51,39 @@ function haveAddressConflict(a: FleetHost, b: FleetHost): boolean {
 
 /** Whether two agents cannot run together, because of their addresses or their ports. */
 export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
-  return haveAddressConflict(a, b) || (a.address === b.address && repeatedPort([a, b], undefined) !== undefined);
+  return haveAddressConflict(a, b) || (a.address === b.address && repeatedPort([a, b], {}) !== undefined);
 }
 
+/** The fleet's settings that give every worker further listeners. */
+type WorkerSettings = Pick<FleetPlan, "dns" | "register">;
+
+/** Matches the registrar's flag `--consul`, and its address if it has one. */
+const CONSUL_FLAG = /(?:^|\s)--consul(?:(?:=|\s+)([^-\s]\S*))?(?:\s|$)/;
+const CONSUL_PORT = "8500";
+
 /** Throws `bad-request` if two listeners at one address would have the same port. */
-export function checkPorts({ machines, dns }: Pick<FleetPlan, "machines" | "dns">): void {
+export function checkPorts(machines: readonly FleetHost[], settings: WorkerSettings): void {
   for (const { address } of machines.filter(({ ports }) => ports !== undefined)) {
     const agents = machines.filter((it) => it.address === address);
-    const cause = repeatedPort(agents, dns);
+    const cause = repeatedPort(agents, settings);
     if (cause === undefined) continue;
     throw new AppError("bad-request", `at ${address}, ${cause}`, {
-      hint: "Choose different ports for --api-port, --gossip-port and the fleet's --dns.",
+      hint: "Choose different ports for --api-port, --gossip-port, the fleet's --dns and the registrar's --consul.",
     });
   }
 }
 
 /** Describes two listeners of one host's `agents` that have the same port, if there are any. */
-function repeatedPort(agents: readonly FleetHost[], dns: string | undefined): string | undefined {
+function repeatedPort(agents: readonly FleetHost[], { dns, register = "" }: WorkerSettings): string | undefined {
+  const consul = CONSUL_FLAG.exec(register);
+  const ofWorkers = [
+    { what: "DNS", address: dns },
+    { what: "the registrar's Consul API", address: consul === null ? undefined : (consul[1] ?? CONSUL_PORT) },
+  ].flatMap(({ what, address }) => (address === undefined ? [] : { what, port: Number(address.split(":").at(-1)) }));
   const listeners = agents.flatMap((agent) => [
     { what: `the API of ${agent.name}`, port: portsOf(agent).api },
     { what: `the gossip of ${agent.name}`, port: portsOf(agent).gossip },
-    ...(dns === undefined || isRouter(agent) ? [] : [{ what: "DNS", port: Number(dns.split(":").at(-1)) }]),
+    ...(isRouter(agent) ? [] : ofWorkers),
   ]);
   for (const [at, { what, port }] of listeners.entries()) {
     const other = listeners.slice(at + 1).find((it) => it.port === port);
@@ -103,7 +115,7 @@ export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan;
     );
   }
   const machines = index === -1 ? [...plan.machines, machine] : plan.machines.with(index, machine);
-  checkPorts({ machines, dns: plan.dns });
+  checkPorts(machines, plan);
   // The first router must find the region that is already running, so its configuration will list workers to contact
   // in each of the `existing_regions`.
   const endsStandalone = plan.standalone === true && isRouter(machine);

@@ -40,7 +40,7 @@ export function withRegionsAndSettings(
     register: register === false ? undefined : (register ?? before.register),
   };
   checkStandalone(plan, before.standalone === true);
-  checkPorts(plan);
+  checkPorts(plan.machines, plan);
   return plan;
 }
 

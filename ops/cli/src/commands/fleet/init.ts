@@ -80,6 +80,7 @@ export async function init(flags: InitFlags): Promise<void> {
   if (key !== undefined) makeKeyCurrent(fleet, key, flags);
 
   if (after.machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
+  noteReplacedFlags(before?.register, register);
   noteNextSteps(fleet, after, flags);
 }
 
@@ -184,6 +185,14 @@ function noteOtherStore(former: string | undefined, next: string | undefined): v
       ? "This is the same store with different parameters, so nothing needs to be moved."
       : `Only the setting has changed: nothing was copied from ${former}. To move a running fleet, set --checkpoints back to that store, and run \`patina fleet move-store URL\`.`,
   );
+}
+
+/** An operator who wants another source may not expect to lose the present ones. */
+function noteReplacedFlags(former: string | undefined, next: string | false | undefined): void {
+  if (former === undefined || typeof next !== "string") return;
+  const kept = new Set(next.split(/\s+/));
+  if (former.split(/\s+/).every((word) => kept.has(word))) return;
+  note(`The registrars' flags were '${former}', and are now '${next}'. To keep both, give them all in one --register.`);
 }
 
 function noteNextSteps(fleet: FleetDir, plan: FleetPlan, flags: InitFlags): void {

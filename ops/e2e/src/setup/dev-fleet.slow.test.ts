@@ -90,6 +90,8 @@ describe("the guide's examples run as printed", () => {
     await terminal.next("patina checkpoint create");
     expect(await terminal.next("patina region restore")).toContain("machines");
     expect(page.left).toEqual([]);
+    // The guide's later examples have their own app of this name.
+    await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'hello'"]);
   });
 
   test("the lost worker of the first steps", needs("curl", "pkill"), async () => {

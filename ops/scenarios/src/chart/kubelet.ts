@@ -22,7 +22,7 @@ import {
 
 const CORE = "/api/v1/namespaces/default";
 const WITHIN_MS = 180_000;
-/** That of the image, without its init process. */
+/** That of the image, without its init process and Node's flag. */
 const ENTRYPOINT = ["node"];
 /** A user namespace has only one user. */
 const HAS_USERS = readFileSync("/proc/self/uid_map", "utf8").includes("4294967295");

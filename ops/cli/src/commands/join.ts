@@ -270,7 +270,7 @@ async function receiveFromFile(sources: readonly string[], flags: JoinFlags): Pr
       "bad-request",
       "a join bundle cannot be combined with another source, a token, a name, an address or a port",
       {
-        hint: "To change a bundle's address or ports, repeat `patina fleet add NAME --address HOST` with those flags. To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
+        hint: "To change a bundle's address or ports, repeat `patina fleet add NAME --region REGION --address HOST` with those flags. To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
       },
     );
   }

@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { InputQueue, untilDoneOrQueueFull } from "./input-queue.js";
 
-/** Only steps move the clock. */
+/** Only steps and `pass` move the clock. */
 function start(stepMs = 0) {
   let nowMs = 0;
   const [inlet, taken] = [new InputQueue(() => nowMs), [] as (number | string)[]];
@@ -19,7 +19,8 @@ function start(stepMs = 0) {
     );
     return { end, done };
   };
-  return { inlet, taken, give, hold };
+  const pass = (ms: number): void => void (nowMs += ms);
+  return { inlet, taken, give, hold, pass };
 }
 
 test("short steps run at once", () => {
@@ -33,6 +34,26 @@ test("after a slice the other events go first, and the order of steps stays", as
   void setImmediate().then(() => taken.push("answer"));
   give(1, 5);
   await expect.poll(() => taken).toEqual([1, 2, "answer", 3, 4, 5]);
+});
+
+test.each([
+  [21, 20],
+  [5000, 100],
+])("after other events have taken %i ms, the waiting steps run for %i ms", async (turnMs, sliceMs) => {
+  const { taken, give, pass } = start(1);
+  void setImmediate().then(() => pass(turnMs));
+  give(1, 200);
+  await setImmediate();
+  expect(taken).toHaveLength(1 + sliceMs);
+});
+
+test("time that the waiting steps did not need is not kept for later steps", async () => {
+  const { taken, give, pass } = start(1);
+  void setImmediate().then(() => pass(50));
+  give(1, 2);
+  await setImmediate();
+  give(3, 10);
+  expect(taken).toEqual([1, 2, 3]);
 });
 
 test("steps wait for work that is alone, and two such works take turns", async () => {

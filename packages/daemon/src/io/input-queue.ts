@@ -16,6 +16,8 @@ import { yieldUntilIdle, monotonicMs, SLICE_MS } from "@patina/system";
 
 /** At either limit the queue is full. Steps then run without yielding, and exclusive work is asked to stop. */
 const WAITING_MAX = { steps: 10_000, bytes: 64 << 20 };
+/** The longest slice that steps get to make up for a long wait. */
+const LONG_SLICE_MAX_MS = 100;
 
 interface Step {
   readonly run: () => void;
@@ -29,6 +31,7 @@ export class InputQueue {
   #waitingBytes = 0;
   /** The time that steps have run since they last yielded to the event loop. */
   #workedMs = 0;
+  #sliceMs = SLICE_MS;
   /** The time slice is used up, and steps are waiting for the event loop to handle other input. */
   #isYielding = false;
   #isRunning = false;
@@ -114,14 +117,23 @@ export class InputQueue {
     this.#waitingBytes -= bytes;
     run();
     this.#workedMs += this.#nowMs() - beganMs;
-    if (this.#workedMs < SLICE_MS || this.#isYielding) return;
+    if (this.#workedMs < this.#sliceMs || this.#isYielding) return;
     this.#isYielding = true;
-    const resume = (): void => {
-      this.#isYielding = false;
-      this.#workedMs = 0;
-      this.#runWaiting();
-    };
-    yieldUntilIdle(this.#workedMs, resume, this.#nowMs);
+    const dueMs = this.#nowMs() + this.#workedMs;
+    yieldUntilIdle(this.#workedMs, () => this.#resume(this.#nowMs() - dueMs), this.#nowMs);
+  }
+
+  /**
+   * A yield lasts at least one turn of the event loop, which can take 200 ms on an overloaded host. With a normal slice
+   * per turn, frames would arrive faster than they are handled, and the replica would turn stale. The steps that have
+   * waited therefore get back the time by which the yield ran over.
+   */
+  #resume(overrunMs: number): void {
+    this.#isYielding = false;
+    this.#workedMs = 0;
+    this.#sliceMs = Math.min(Math.max(SLICE_MS, overrunMs), LONG_SLICE_MAX_MS);
+    this.#runWaiting();
+    this.#sliceMs = SLICE_MS;
   }
 }
 

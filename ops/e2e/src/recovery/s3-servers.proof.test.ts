@@ -47,7 +47,9 @@ const SERVERS = [
 ];
 
 function parametersFor(name: string): string[] {
-  const rows = GUIDE.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
+  // An earlier table of the page has rows for the same servers.
+  const table = GUIDE.slice(GUIDE.indexOf("| URL parameters"));
+  const rows = table.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
   const [, , cell = ""] = must(
     rows.find((cells) => cells[1] === name),
     `the guide's row for ${name}`,

@@ -171,6 +171,22 @@ test("a member that returns after it had stopped counting is as late as its whol
   expect(freshnessAt(1)).toEqual(FRESH);
 });
 
+test("a member that returns has time to send its changes before it counts as stalled", () => {
+  const { database } = must(net.hosts.get(address(1)), "a host");
+  database.members = { ...database.members, voters: () => [1, 2, 3].map(idOf) };
+  net.isCut = net.losesDatagram = (from, to) => [from, to].includes(address(3));
+  net.closeCut();
+  writeFor(40, 3);
+  net.loses = (from, frame) => from === address(3) && isChange(frame);
+  net.isCut = net.losesDatagram = () => false;
+  const { agent } = must(net.hosts.get(address(1)), "a host");
+  for (let tenth = 0; tenth < 600 && !agent.reachable().includes(idOf(3)); tenth++) net.run(100);
+  net.run(3000);
+  expect([[...agent.freshness.late.keys()], agent.freshness.stalled]).toEqual([[idOf(3)], []]);
+  net.run(4000);
+  expect(agent.freshness.stalled).toEqual([idOf(3)]);
+});
+
 test("a process that stood still is stale until the others have answered", () => {
   const { agent } = must(net.hosts.get(address(1)), "a host");
   const now = { monotonicMs: net.nowMs + 60_000, wallMs: 0 };

@@ -36,6 +36,8 @@ interface Departure {
 
 /** The lag that is assumed for a new member. It is a little more than the lag at which a member counts as late. */
 const NEW_MEMBER_LAG_ROUNDS = LATE_AFTER_ROUNDS + 2;
+/** A member that has returned gets this long to connect and send its changes, before it can count as stalled. */
+const RETURN_ROUNDS = 5;
 /** How many absent members' last proofs are remembered. The members that have been absent longest are dropped first. */
 const ABSENT_MEMBERS_MAX = 5000;
 
@@ -80,7 +82,9 @@ export class MeasuredMembers {
     this.#owing = this.#findOwing(freshness);
     const allMembers = new Set([...database.members.voters(), ...this.returned, ...this.#owing, ...peers.up().keys()]);
     this.counted = [...allMembers].filter((node) => node !== self && !this.#hasLeftNothingBehind(node));
-    this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
+    const askable = this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node));
+    for (const node of askable) if (!this.askable.has(node)) this.#discountAbsence(node, nowMs);
+    this.askable = new Set(askable);
     this.#dropUnusedWatermarks(allMembers);
     // In a large cluster, a member may return without connecting to this agent. Other agents then measure its lag, so
     // this agent forgets the member's last proof.
@@ -205,6 +209,14 @@ export class MeasuredMembers {
     // because it would seem stalled until peers have reported on it.
     for (const [node, watermark] of this.watermarks)
       watermark.progressMs = this.askable.has(node) ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
+  }
+
+  /** Without this, every host that returns from an outage would seem stalled, and a finding would blame the network. */
+  #discountAbsence(node: NodeId, nowMs: number): void {
+    const { markEveryMs, stalledAfterMs } = this.#agent.config;
+    const watermark = this.watermarks.get(node);
+    if (watermark === undefined) return;
+    watermark.progressMs = Math.max(watermark.progressMs, nowMs + RETURN_ROUNDS * markEveryMs - stalledAfterMs);
   }
 
   /** Moves `assumedCurrentAtMs` to a few rounds ago. Call it only while the replica is not stale. */

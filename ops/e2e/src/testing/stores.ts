@@ -2,6 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { CommandResult, Fleet, Host } from "@patina/testkit";
 import { expect } from "vitest";
@@ -27,7 +28,7 @@ export async function storeAt({ client }: Host): Promise<string | null> {
 }
 
 export async function takeBase({ client }: Host): Promise<string> {
-  return (await client.call(API.createCheckpoint)).id;
+  return (await client.call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX })).id;
 }
 
 /** Matches a command that has failed with these words. */

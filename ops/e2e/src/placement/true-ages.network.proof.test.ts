@@ -76,9 +76,9 @@ describe("a region of four workers, a far worker and a router", needsRealNetwork
 
   test("a bulk load and a rolling restart raise no finding about progress", async () => {
     const writer = must(workers()[0], "a worker");
-    const rows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000)
+    const rows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
       INSERT INTO machines (id, app, state) SELECT 'bulk-' || ? || '-' || i, 'bulk-' || (i % 50), 'stopped' FROM n`;
-    for (let batch = 0; batch < 50; batch++) await writer.client.transact([[rows, [batch]]]);
+    for (let batch = 0; batch < 20; batch++) await writer.client.transact([[rows, [batch]]]);
     for (const worker of workers()) await worker.restart();
     await fleet.untilEqual("iad", 120_000);
     for (const host of fleet.hosts()) expect(host.log()).not.toMatch(/stalled-replication|blocked-datagrams/);

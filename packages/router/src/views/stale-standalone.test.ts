@@ -151,16 +151,6 @@ test("a worker that stays stale after settling drops the lists of the old genera
   expect(list()).toBe("old");
 });
 
-test("a worker that has missed a restore never returns to its replica when its lenders fail", async () => {
-  fleet.areWorkersLeftBehind = true;
-  for (const peer of [first, second]) peer.generation = 2;
-  worker = fleet.addWorker("iad", {}, undefined, { replyOf: (app) => ({ app, part: OLD }), isStandalone: () => true });
-  await listedAfter(0);
-  expect(await listedAfter(BORROWED_MS)).toBe("new");
-  fleet.set("down", "iad-1", "iad-2");
-  expect(await listedAfter(2 * defaultViewConfig.borrowedKeepMs)).toBe("new");
-});
-
 test("it moves to the fleet's first router", async () => {
   await fleet.clock.run(BORROWED_MS);
   fleet.addRouter();

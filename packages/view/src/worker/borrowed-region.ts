@@ -44,7 +44,7 @@ export interface Borrowed {
  * The status of a borrowed app:
  * - `awaited`: the worker has just requested the app, and is waiting for the lender to send it.
  * - `live`: the lender is sending the app's changes.
- * - `kept`: the changes have stopped arriving, but the borrowed copy is still more recent than the replica.
+ * - `kept`: the borrowed copy may lack changes, but is still better than the replica.
  */
 type BorrowStatus = "awaited" | "live" | "kept";
 
@@ -123,7 +123,7 @@ export class BorrowedRegion {
     // Request the app, unless borrowing is impossible or the app is already subscribed.
     // A settling agent is stale from its start, so its first lookups wait for the link to connect.
     const isConnecting = this.#isSettling && this.#options.clock.monotonicMs() < this.#openedMs + CHECK_EVERY_MS;
-    if (this.#link === undefined || !(this.canBorrow || isConnecting) || this.#link.mirror.get(app) !== undefined)
+    if (this.#link === undefined || !(this.#hasLender || isConnecting) || this.#link.mirror.get(app) !== undefined)
       return;
     this.#link.subscribe(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
@@ -197,6 +197,11 @@ export class BorrowedRegion {
     this.#link?.close();
   }
 
+  /** Unlike `canBorrow`, this includes a stale peer, which the link accepts only after a missed restore. */
+  get #hasLender(): boolean {
+    return this.canBorrow || (this.isLenderPeer && this.#link?.isServing === true);
+  }
+
   get #isSettling(): boolean {
     return this.#options.own.isSettling?.() === true;
   }
@@ -233,10 +238,8 @@ export class BorrowedRegion {
   }
 
   #updateAllApps(): void {
-    // Subscribe only once the link reaches an agent that is current. If a partition has left both halves of the region
-    // stale, subscriptions would only add load to the lender.
-    if (this.#link?.isCurrent === true)
-      for (const app of this.#holdCounts.keys()) this.#link.subscribe(app, WHOLE_ROWS);
+    // If a partition has left both halves of the region stale, subscriptions would only add load to the other end.
+    if (this.#hasLender) for (const app of this.#holdCounts.keys()) this.#link?.subscribe(app, WHOLE_ROWS);
     const [isOutOfService, reachesNoPeer] = [
       this.#isListedAsOutOfService(),
       this.#options.own.reachesNoPeer?.() === true,
@@ -306,6 +309,8 @@ export class BorrowedRegion {
     if (entry.part.generation < (this.#options.peers?.generation ?? 0) && !this.#isSettling) return undefined;
     // Both the connection as a whole and this app's copy must be up to date.
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
+    // The replica of a worker that has missed a restore has the reverted data, and receives no changes.
+    if (entry.part.generation > (this.#options.peers?.generation ?? Infinity)) return "kept";
 
     // The borrowed copy and the replica are now both stale, so choose the better source. Once an app has fallen back to
     // the replica, only a live copy replaces the replica again. Otherwise the app could flip between the two.
@@ -318,9 +323,6 @@ export class BorrowedRegion {
     // The last lender has restarted, and its services may have yet to be written again.
     if (this.#isSettling)
       return own.prefersOldLists?.() === true || this.#awaitedWorkers.length > 0 || own.replyOf(app).part === undefined;
-    // The replica of a worker that has missed a restore has the reverted data, and receives no changes.
-    const copyGeneration = this.#link?.mirror.get(app)?.part?.generation ?? 0;
-    if (copyGeneration > (this.#options.peers?.generation ?? Infinity)) return true;
     // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
     // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;

@@ -20,7 +20,7 @@ export interface RegionPeers {
   readonly generation: number;
   /** While this is true, a peer of an earlier generation may lend too. */
   readonly isSettling?: () => boolean;
-  /** While this is true, a peer of a later generation may lend too. */
+  /** While this is true, a peer of a later generation may lend too, even if it is stale. */
   readonly isLeftBehind?: () => boolean;
 }
 
@@ -39,6 +39,8 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
   // The link reads the lists before each attempt. The attempt then asks about many agents, and reuses the lists.
   let routers: readonly string[] = [];
   let peerCount = 0;
+  /** The last lender that has sent lists of a later generation than the worker's. */
+  let restoredLender: string | undefined;
   const link: RegionLink = new Link({
     clock: options.clock,
     config: { ...options.linkConfig, ...borrowingLinkConfig },
@@ -49,8 +51,11 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
       return [...routers, ...peerApis];
     },
     connect: (api, events) => {
-      if (peers !== undefined && !routers.includes(api)) return connectWhileCurrent(peers, api, events);
-      const channel = options.connect(api, events);
+      if (peers !== undefined && !routers.includes(api)) {
+        const hasNothingNewer = (): boolean => (restoredLender ?? api) === api;
+        return connectUnless((status) => whyCannotLend(status, peers, hasNothingNewer()), peers.connect, api, events);
+      }
+      const channel = connectUnless((status) => whyLeaveRouter(status, peers), options.connect, api, events);
       channel.send({ only: region });
       return channel;
     },
@@ -61,18 +66,25 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
     },
     sizeOf: sizeOfRegionPart,
   });
+  link.mirror.onChanged((app) => {
+    const { part, staleSinceMs } = link.mirror.get(app) ?? {};
+    const isRestored = part !== undefined && part.generation > (peers?.generation ?? Infinity);
+    if (isRestored && staleSinceMs === undefined) restoredLender = link.peers.primary?.api ?? restoredLender;
+  });
   return link;
 }
 
-/**
- * A router relays only current data, but a peer sends whatever it has. A link that finds no better agent would settle
- * for a stale peer, whose old lists would replace the borrowed ones. Such a peer's connection is therefore closed.
- */
-function connectWhileCurrent(peers: RegionPeers, api: string, events: ChannelEvents<RegionPart>): Channel {
-  const channel = peers.connect(api, {
+/** Closes the connection as soon as `refusalOf` gives a reason. A link would otherwise settle for a flawed agent. */
+function connectUnless(
+  refusalOf: (status: AgentStatus) => string | undefined,
+  connect: Connect<RegionPart>,
+  api: string,
+  events: ChannelEvents<RegionPart>,
+): Channel {
+  const channel = connect(api, {
     ...events,
     onReply: (reply) => {
-      const refusal = "answered" in reply ? whyCannotLend(reply, peers) : undefined;
+      const refusal = "answered" in reply ? refusalOf(reply) : undefined;
       if (refusal === undefined) return events.onReply(reply);
       channel.close();
       events.onClosed(refusal);
@@ -81,11 +93,23 @@ function connectWhileCurrent(peers: RegionPeers, api: string, events: ChannelEve
   return channel;
 }
 
-function whyCannotLend(peer: AgentStatus, { generation, isSettling, isLeftBehind }: RegionPeers): string | undefined {
+/**
+ * A router relays only current data, but a peer sends whatever it has, and its old lists would replace the borrowed
+ * ones. `hasNothingNewer` means that no other lender has sent restored lists.
+ */
+function whyCannotLend(peer: AgentStatus, own: RegionPeers, hasNothingNewer: boolean): string | undefined {
+  const { generation, isSettling, isLeftBehind } = own;
   const isOtherSideOfRestore = (peer.generation < generation ? isSettling : isLeftBehind)?.() === true;
   if (peer.generation !== generation && !isOtherSideOfRestore)
     return `it has generation ${peer.generation} instead of ${generation}`;
   if (peer.behind === true) return "it has not caught up";
-  if (peer.stale_ms !== undefined) return "its replica is stale";
+  // Once routers and switched workers prefer this peer's lists to the reverted ones, a left-behind worker does too.
+  const replacesOldLists = peer.generation > generation && peer.settling !== true && peer.awaited === undefined;
+  if (peer.stale_ms !== undefined && !(replacesOldLists && hasNothingNewer)) return "its replica is stale";
   return (peer.unreached ?? 0) > 0 ? "it reaches less than half of the region" : undefined;
+}
+
+/** A left-behind worker does not wait for a router to find a current agent, because a stale peer may lend meanwhile. */
+function whyLeaveRouter({ unreached = 0 }: AgentStatus, own: RegionPeers | undefined): string | undefined {
+  return unreached > 0 && own?.isLeftBehind?.() === true ? "it reaches no current agent of the region" : undefined;
 }

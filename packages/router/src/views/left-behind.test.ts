@@ -6,6 +6,7 @@ import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
 
 const BORROWED_MS = defaultViewConfig.borrowAfterMs + 1500;
 const REDIALED_MS = defaultLinkConfig.redialMaxMs + 1500;
+const DAY_MS = 86_400_000;
 const REVERTED = { generation: 1, class: "serving", machines: [{ id: "bad", address: "10.0.0.1:80" }] } as const;
 
 describe.each([0, 3])("with %i routers", (routers) => {
@@ -17,6 +18,10 @@ describe.each([0, 3])("with %i routers", (routers) => {
   async function listedAfter(ms: number): Promise<string | undefined> {
     await fleet.clock.run(ms);
     return idsOf(worker.subscribeAndRead("web", "endpoints"))?.join();
+  }
+
+  function ageMs(): number {
+    return worker.subscribeAndRead("web", "endpoints").ageMs(fleet.clock.monotonicMs());
   }
 
   function setPeers(state: Partial<RegionAgent>): void {
@@ -47,8 +52,7 @@ describe.each([0, 3])("with %i routers", (routers) => {
 
   test("it follows a stale peer, and reports that peer's lag until it has caught up", async () => {
     setPeers({ staleSinceMs: fleet.clock.monotonicMs() });
-    const ageMs = (): number => worker.subscribeAndRead("web", "endpoints").ageMs(fleet.clock.monotonicMs());
-    expect(await listedAfter(BORROWED_MS)).toBe("restored");
+    expect(await listedAfter(BORROWED_MS + REDIALED_MS)).toBe("restored");
     expect(ageMs()).toBeGreaterThanOrEqual(BORROWED_MS);
     fleet.place("iad", "web", "deployed");
     expect(await listedAfter(100)).toBe("deployed");
@@ -70,25 +74,55 @@ describe.each([0, 3])("with %i routers", (routers) => {
     setPeers({ staleSinceMs: 0, ...state });
     expect(await listedAfter(60_000)).toBe("bad");
     setPeers({ restore: {}, isBehind: false, isCutOff: false, generation: 2 });
-    expect(await listedAfter(REDIALED_MS)).toBe("restored");
+    // A peer's first stale response is refused, in case another peer is current.
+    expect(await listedAfter(state.restore === undefined ? 2 * REDIALED_MS : REDIALED_MS)).toBe("restored");
   });
 
   test("a stale peer does not replace the restored list of another lender", async () => {
-    await fleet.clock.run(1000);
-    second.staleSinceMs = 0;
+    second.staleSinceMs = -DAY_MS;
     expect(await listedAfter(BORROWED_MS)).toBe("restored");
     first.state = "down";
     fleet.place("iad", "web", "outdated");
     expect(await listedAfter(60_000)).toBe("restored");
   });
 
-  test("it leaves a stale peer for a current one", async () => {
-    setPeers({ staleSinceMs: 0 });
+  test.each<[string, Partial<RegionAgent>]>([
+    ["is current", {}],
+    ["lags less", { staleSinceMs: 0 }],
+    ["has a later restore", { staleSinceMs: -DAY_MS, generation: 3 }],
+  ])("a stale peer lends nothing while another %s", async (_, state) => {
+    first.staleSinceMs = -DAY_MS;
+    Object.assign(second, state);
+    expect(await listedAfter(60_000)).toBe("restored");
+    // A router reads from the stale peer for its own purposes, but relays none of that.
+    if (routers === 0) expect(first.sent.join()).not.toContain("restored");
+    fleet.set("down", "iad-1");
+    fleet.place("iad", "web", "deployed");
+    expect(await listedAfter(100)).toBe("deployed");
+  });
+
+  test("a stale peer's empty list proves no app absent while the worker moves to a current one", async () => {
+    first.staleSinceMs = -DAY_MS;
     second.state = "down";
+    fleet.place("iad", "web");
+    await fleet.clock.run(BORROWED_MS + REDIALED_MS);
+    first.feed.changed = () => undefined; // The stale peer misses the deploy.
+    fleet.place("iad", "web", "deployed");
+    Object.assign(second, { state: "running", line: { delayMs: 300, charsPerMs: 1000 } });
+    const results = new Set<string>();
+    for (let ms = 0; ms < 10_000; ms += 20) {
+      await fleet.clock.run(20);
+      results.add(worker.subscribeAndRead("web", "endpoints").placement.result);
+    }
+    expect([...results]).toEqual(["unknown", "found"]);
+  });
+
+  test("it follows a peer that has turned stale after lending", async () => {
     expect(await listedAfter(BORROWED_MS)).toBe("restored");
-    Object.assign(second, { state: "running", staleSinceMs: undefined });
-    await fleet.clock.run(10_000);
-    expect(worker.subscribeAndRead("web", "endpoints").ageMs(fleet.clock.monotonicMs())).toBeLessThan(1500);
+    setPeers({ staleSinceMs: fleet.clock.monotonicMs() - 3000 });
+    await fleet.clock.run(2 * REDIALED_MS);
+    fleet.place("iad", "api", "unseen");
+    expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["unseen"]);
   });
 
   test("it borrows through a router if it cannot reach its peers", async () => {
@@ -98,5 +132,13 @@ describe.each([0, 3])("with %i routers", (routers) => {
     expect(await listedAfter(60_000)).toBe("bad");
     setPeers({ staleSinceMs: undefined });
     expect(await listedAfter(REDIALED_MS)).toBe("restored");
+    // It stays connected, and so misses none of the moments in which the region is current.
+    for (const id of ["v1", "v2", "v3", "v4"]) {
+      setPeers({ staleSinceMs: fleet.clock.monotonicMs() });
+      await fleet.clock.run(7300);
+      setPeers({ staleSinceMs: undefined });
+      fleet.place("iad", "web", id);
+      expect(await listedAfter(1200)).toBe(id);
+    }
   });
 });

@@ -9,7 +9,7 @@ import type { Mirror } from "./mirror.js";
 import type { Peer } from "./peer.js";
 
 /** A replica that is at most this much older than the cache is accepted at once, so that failovers stay quick. */
-const TOLERATED_SETBACK_MS = 5000;
+export const TOLERATED_SETBACK_MS = 5000;
 /** Covers a restart, and the 15 seconds for which the restarted agent then looks for a peer with newer data. */
 const KEEP_MS = 30_000;
 

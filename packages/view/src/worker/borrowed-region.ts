@@ -308,9 +308,12 @@ export class BorrowedRegion {
     // A replica can stay stale after a restore has settled, but is still better than the data that was reverted.
     if (entry.part.generation < (this.#options.peers?.generation ?? 0) && !this.#isSettling) return undefined;
     // Both the connection as a whole and this app's copy must be up to date.
-    if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
-    // The replica of a worker that has missed a restore has the reverted data, and receives no changes.
-    if (entry.part.generation > (this.#options.peers?.generation ?? Infinity)) return "kept";
+    const isLive = link.isCurrent && link.whyStale(entry, nowMs) === undefined;
+    // The replica of a worker that has missed a restore has the reverted data, and receives no changes. Its copy may
+    // come from a stale peer, and so gets no grace in a failover.
+    if (entry.part.generation > (this.#options.peers?.generation ?? Infinity))
+      return isLive && entry.staleSinceMs === undefined ? "live" : "kept";
+    if (isLive) return "live";
 
     // The borrowed copy and the replica are now both stale, so choose the better source. Once an app has fallen back to
     // the replica, only a live copy replaces the replica again. Otherwise the app could flip between the two.

@@ -11,6 +11,7 @@ import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.js";
 import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.js";
 import { columnsOf } from "../wire/parts.js";
 import type { DialBudget } from "./dial-budget.js";
+import { RestoredLenders } from "./restored-lenders.js";
 
 /** The other agents of the worker's region. */
 export interface RegionPeers {
@@ -39,8 +40,16 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
   // The link reads the lists before each attempt. The attempt then asks about many agents, and reuses the lists.
   let routers: readonly string[] = [];
   let peerCount = 0;
-  /** The last lender that has sent lists of a later generation than the worker's. */
-  let restoredLender: string | undefined;
+  const restored = new RestoredLenders();
+  /** The latest generation of which a lender has sent a list. A router's status does not state it. */
+  let lentGeneration = 0;
+  const whyLeaveRouter = (api: string, { unreached = 0 }: AgentStatus): string | undefined => {
+    if (peers?.isLeftBehind?.() !== true) return undefined;
+    const nowMs = options.clock.monotonicMs();
+    if (unreached === 0 && lentGeneration > peers.generation) restored.noteRouter(api, lentGeneration, nowMs);
+    // A stale peer may lend now, whereas the router waits for a current one.
+    return unreached > 0 && restored.isPeerReachable(nowMs) ? "it reaches no current agent of the region" : undefined;
+  };
   const link: RegionLink = new Link({
     clock: options.clock,
     config: { ...options.linkConfig, ...borrowingLinkConfig },
@@ -52,10 +61,10 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
     },
     connect: (api, events) => {
       if (peers !== undefined && !routers.includes(api)) {
-        const hasNothingNewer = (): boolean => (restoredLender ?? api) === api;
-        return connectUnless((status) => whyCannotLend(status, peers, hasNothingNewer()), peers.connect, api, events);
+        const admit = (status: AgentStatus): boolean => restored.admit(api, status, options.clock.monotonicMs());
+        return connectUnless((status) => whyCannotLend(status, peers, admit), peers.connect, api, events);
       }
-      const channel = connectUnless((status) => whyLeaveRouter(status, peers), options.connect, api, events);
+      const channel = connectUnless((status) => whyLeaveRouter(api, status), options.connect, api, events);
       channel.send({ only: region });
       return channel;
     },
@@ -67,9 +76,7 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
     sizeOf: sizeOfRegionPart,
   });
   link.mirror.onChanged((app) => {
-    const { part, staleSinceMs } = link.mirror.get(app) ?? {};
-    const isRestored = part !== undefined && part.generation > (peers?.generation ?? Infinity);
-    if (isRestored && staleSinceMs === undefined) restoredLender = link.peers.primary?.api ?? restoredLender;
+    lentGeneration = Math.max(lentGeneration, link.mirror.get(app)?.part?.generation ?? 0);
   });
   return link;
 }
@@ -95,21 +102,18 @@ function connectUnless(
 
 /**
  * A router relays only current data, but a peer sends whatever it has, and its old lists would replace the borrowed
- * ones. `hasNothingNewer` means that no other lender has sent restored lists.
+ * ones. `admit` decides about a peer of a later generation.
  */
-function whyCannotLend(peer: AgentStatus, own: RegionPeers, hasNothingNewer: boolean): string | undefined {
-  const { generation, isSettling, isLeftBehind } = own;
+function whyCannotLend(
+  peer: AgentStatus,
+  { generation, isSettling, isLeftBehind }: RegionPeers,
+  admit: (peer: AgentStatus) => boolean,
+): string | undefined {
   const isOtherSideOfRestore = (peer.generation < generation ? isSettling : isLeftBehind)?.() === true;
   if (peer.generation !== generation && !isOtherSideOfRestore)
     return `it has generation ${peer.generation} instead of ${generation}`;
   if (peer.behind === true) return "it has not caught up";
-  // Once routers and switched workers prefer this peer's lists to the reverted ones, a left-behind worker does too.
-  const replacesOldLists = peer.generation > generation && peer.settling !== true && peer.awaited === undefined;
-  if (peer.stale_ms !== undefined && !(replacesOldLists && hasNothingNewer)) return "its replica is stale";
-  return (peer.unreached ?? 0) > 0 ? "it reaches less than half of the region" : undefined;
-}
-
-/** A left-behind worker does not wait for a router to find a current agent, because a stale peer may lend meanwhile. */
-function whyLeaveRouter({ unreached = 0 }: AgentStatus, own: RegionPeers | undefined): string | undefined {
-  return unreached > 0 && own?.isLeftBehind?.() === true ? "it reaches no current agent of the region" : undefined;
+  if ((peer.unreached ?? 0) > 0) return "it reaches less than half of the region";
+  const mayLend = peer.generation > generation ? admit(peer) : peer.stale_ms === undefined;
+  return mayLend ? undefined : "its replica is stale";
 }

@@ -178,6 +178,19 @@ for (const isPodman of [false, true]) {
       expect(rows()).toEqual(["healthy", wanted]);
     });
 
+    test.each([undefined, "2001-01-01T00:00:00Z"])(
+      "counts after a stop whose inspection failed, and left the exit time %s",
+      (FinishedAt) => {
+        serve("v1", { rm: true });
+        engine.setState("v1", { Status: "stopped", ...(FinishedAt !== undefined && { FinishedAt }) });
+        rows();
+        engine.stop("v1", 0);
+        engine.run("v2", { rm: true, labels: { "patina.port": "80" } });
+        engine.exit("v2", 1);
+        expect(rows(5)).toEqual([CRASHED]);
+      },
+    );
+
     test("keeps its own failure beside other failed deploys, which one successor ends together", () => {
       crashAfter(20, "v1");
       for (const it of ["a", "b", "c"]) {

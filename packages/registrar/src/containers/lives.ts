@@ -131,7 +131,9 @@ export function afterChecks(life: Life, apps: readonly string[], nowMs: number):
   }
   if (service === undefined || service.untilMs !== undefined) return life;
   const container = latest(life);
-  const untilMs = hasExited(container) ? msOf(container.State.FinishedAt) : (life.removedAtMs ?? nowMs);
+  // If its inspection has failed, a container that is listed as stopped has no exit time, or that of an earlier run.
+  const exitMs = hasExited(container) ? msOf(container.State.FinishedAt) : 0;
+  const untilMs = exitMs >= (run.healthySinceMs ?? service.fromMs) ? exitMs : (life.removedAtMs ?? nowMs);
   return { ...life, run: { ...run, healthySinceMs: undefined }, service: { ...service, untilMs } };
 }
 

@@ -75,9 +75,16 @@ export const PLANTED_VIEW = [
   {
     name: "view: a stale worker borrows from a stale peer",
     file: `${VIEW}/worker/borrowing-link.ts`,
-    from: 'if (peer.stale_ms !== undefined) return "its replica is stale";',
-    to: "",
+    from: "admit(peer) : peer.stale_ms === undefined",
+    to: "admit(peer) : true",
     test: "packages/router/src/views/stale-standalone.test.ts",
+  },
+  {
+    name: "view: a left-behind worker borrows from the first stale peer",
+    file: `${VIEW}/worker/restored-lenders.ts`,
+    from: "(wasStale && isNewest)",
+    to: "wasStale || isNewest",
+    test: "packages/router/src/views/left-behind.test.ts",
   },
   {
     name: "view: a stale worker borrows from a later generation",

@@ -71,9 +71,9 @@ export async function settle(fleet: Fleet): Promise<void> {
     return problems.length === 0;
   };
   await until(() => `no agent has a problem: ${problems.join("; ")}`, isHealthy, WITHIN_MS);
-  // A worker that is still stale may be borrowing its lists, which would then keep changing after the next fault.
+  // A worker that still lags behind a peer would borrow that peer's lists, which keep changing after the next fault.
   for (const host of iad)
-    await until(`${host.name} is current`, async () => (await host.metric("patina_stale")) === 0, WITHIN_MS);
+    await until(`${host.name} is current`, async () => (await host.metric("patina_members_late")) === 0, WITHIN_MS);
 }
 
 /** What each observer's `/v1/members` says about each of these hosts, other than itself. */

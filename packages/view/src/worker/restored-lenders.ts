@@ -21,7 +21,7 @@ export class RestoredLenders {
   readonly #stale = new Set<string>();
   #peerHeardMs: number | undefined;
 
-  /** Whether a peer of a later generation has responded lately. The first call assumes so, to have the peers tried. */
+  /** Whether a peer of a later generation has responded lately. This is assumed at first, so the peers get tried. */
   isPeerReachable(nowMs: number): boolean {
     this.#peerHeardMs ??= nowMs;
     return nowMs - this.#peerHeardMs < REACHABLE_MS;
@@ -41,7 +41,7 @@ export class RestoredLenders {
     // Routers and switched workers still prefer their old lists to such a peer's.
     if (status.settling === true || status.awaited !== undefined) return false;
     const isNewest = this.#note({ api, generation, currentToMs: nowMs - (staleMs ?? 0) });
-    // The link asks the other peers before it returns to one that it was refused, so a current peer comes first.
+    // A peer's first stale response is refused, so that the link tries the other peers first. One may be current.
     return staleMs === undefined || (wasStale && isNewest);
   }
 

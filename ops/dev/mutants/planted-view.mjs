@@ -87,6 +87,13 @@ export const PLANTED_VIEW = [
     test: "packages/router/src/views/left-behind.test.ts",
   },
   {
+    name: "view: a left-behind worker returns to reverted lists",
+    file: `${VIEW}/worker/borrowing-link.ts`,
+    from: "generation < lentGeneration &&",
+    to: "generation < 0 &&",
+    test: "packages/router/src/views/left-behind.test.ts",
+  },
+  {
     name: "view: a stale worker borrows from a later generation",
     file: `${VIEW}/worker/borrowing-link.ts`,
     from: "peer.generation !== generation",

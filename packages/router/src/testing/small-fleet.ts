@@ -54,6 +54,8 @@ export interface RegionAgent extends Served {
   isUnwritable?: boolean;
   excluded?: readonly string[];
   restore?: Pick<AgentStatus, "settling" | "awaited">;
+  /** Its own machines by app, which replace the region's. It then misses the region's changes to those apps. */
+  ownRows?: Readonly<Record<string, readonly InstanceRow[]>>;
 }
 
 const ONE_WAY_MS = 5;
@@ -224,10 +226,10 @@ export class SmallFleet {
   #replyOf(
     region: string,
     app: string,
-    { generation, isBehind }: Pick<RegionAgent, "generation" | "isBehind">,
+    { generation, isBehind, ownRows }: Pick<RegionAgent, "generation" | "isBehind" | "ownRows">,
   ): AppReply<RegionPart> {
-    const machines = this.#machines.get(`${region}/${app}`);
-    if (machines === undefined)
+    const machines = ownRows?.[app] ?? this.#machines.get(`${region}/${app}`) ?? [];
+    if (machines.length === 0)
       return isBehind ? { app, failure: "behind" } : { app, part: { generation, class: null, machines: [] } };
     return { app, part: { generation, class: "serving", machines, ...(isBehind ? { age_ms: 5000 } : {}) } };
   }

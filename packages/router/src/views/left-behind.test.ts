@@ -106,7 +106,7 @@ describe.each([0, 3])("with %i routers", (routers) => {
     second.state = "down";
     fleet.place("iad", "web");
     await fleet.clock.run(BORROWED_MS + REDIALED_MS);
-    first.feed.changed = () => undefined; // The stale peer misses the deploy.
+    first.ownRows = { web: [] }; // The stale peer misses the deploy.
     fleet.place("iad", "web", "deployed");
     Object.assign(second, { state: "running", line: { delayMs: 300, charsPerMs: 1000 } });
     const results = new Set<string>();
@@ -123,6 +123,21 @@ describe.each([0, 3])("with %i routers", (routers) => {
     await fleet.clock.run(2 * REDIALED_MS);
     fleet.place("iad", "api", "unseen");
     expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["unseen"]);
+  });
+
+  test("it keeps a restored list while routers relay an agent that has yet to notice the restore", async () => {
+    first.staleSinceMs = 0;
+    Object.assign(second, { state: "down", generation: 1, ownRows: { web: REVERTED.machines } });
+    expect(await listedAfter(BORROWED_MS + 2 * REDIALED_MS)).toBe("restored");
+    second.state = "running";
+    const lists = new Set<string | undefined>();
+    for (let ms = 0; ms < 60_000; ms += 50) lists.add(await listedAfter(50));
+    expect([...lists]).toEqual(["restored"]);
+    expect(ageMs()).toBeGreaterThanOrEqual(50_000);
+    fleet.place("iad", "web", "deployed");
+    Object.assign(second, { generation: 2, ownRows: {} });
+    expect(await listedAfter(20_000)).toBe("deployed");
+    expect(ageMs()).toBeLessThan(1500);
   });
 
   test("it borrows through a router if it cannot reach its peers", async () => {

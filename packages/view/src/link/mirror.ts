@@ -49,6 +49,8 @@ export interface MirrorOptions<Part> {
   readonly sizeOf: (part: Part) => number | undefined;
   /** Combines a new part with the previous one. By default, the new part replaces it. */
   readonly merge?: (next: Part, before: PreviousPart<Part>) => Part;
+  /** Returns why a part must not be stored, if there is a reason. Its reply then counts as a failure. */
+  readonly refusalOf?: (part: Part) => string | undefined;
 }
 
 /**
@@ -187,7 +189,8 @@ export class Mirror<Part> {
   // 2. Storing what the primary sends.
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
-  storeReply({ app, part, failure }: AppReply<Part>, nowMs: number): void {
+  storeReply(reply: AppReply<Part>, nowMs: number): void {
+    const { app, part, failure } = this.#unlessRefused(reply);
     if (this.#inFlight.delete(app)) this.#requestMore();
     const entry = this.#entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
     if (entry === undefined) return; // The app was unsubscribed while this reply was on its way.
@@ -204,6 +207,11 @@ export class Mirror<Part> {
     }
     this.#forgetUnlessWanted(app, entry);
     this.notify(app);
+  }
+
+  #unlessRefused(reply: AppReply<Part>): AppReply<Part> {
+    const failure = reply.part === undefined ? undefined : this.#options.refusalOf?.(reply.part);
+    return failure === undefined ? reply : { app: reply.app, failure };
   }
 
   #mergeAndStore(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
@@ -299,7 +307,8 @@ export class Mirror<Part> {
   }
 
   /** Stores an update from the former primary, unless the new primary has sent the app. The entry stays stale. */
-  storeFromFormerPrimary({ app, part }: AppReply<Part>, nowMs: number): void {
+  storeFromFormerPrimary(reply: AppReply<Part>, nowMs: number): void {
+    const { app, part } = this.#unlessRefused(reply);
     const entry = this.#entries.get(app);
     if (part === undefined || entry?.isFollowed !== true) return;
     const isStale = entry.staleSinceMs !== undefined;

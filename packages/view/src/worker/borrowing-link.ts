@@ -74,6 +74,11 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
       return routers.every((it) => link.peers.hasFailed(it)) && dials.take(peerCount, options.clock.monotonicMs());
     },
     sizeOf: sizeOfRegionPart,
+    // An agent that has yet to notice the restore considers itself current, so the link may prefer it.
+    refusalOf: ({ generation }) =>
+      generation < lentGeneration && lentGeneration > (peers?.generation ?? Infinity)
+        ? `its lender has generation ${generation}, which ${lentGeneration} has replaced`
+        : undefined,
   });
   link.mirror.onChanged((app) => {
     lentGeneration = Math.max(lentGeneration, link.mirror.get(app)?.part?.generation ?? 0);

@@ -89,6 +89,9 @@ test("a host keeps its chosen ports, and the other hosts' bundles name them", as
   await outputOf(patina("region add iad"));
   const moved = await patina("fleet add iad first --address 127.0.0.1 --api-port 8080 --out", join(dir, "first"));
   expect(moved.stderr).toContain("patina fleet renew --ssh");
+  expect(moved.stderr).toContain("look for first on port 8080 of 127.0.0.1");
+  const repeated = await patina("fleet add iad first --address 127.0.0.1 --out", join(dir, "first"));
+  expect(repeated.stderr).not.toContain("look for first");
   expect(new FleetDir(join(dir, "fleet")).read().machines.map(({ ports }) => ports)).toEqual([
     { api: 9081 },
     { gossip: 9946 },

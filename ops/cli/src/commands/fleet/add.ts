@@ -88,6 +88,7 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
     return;
   }
   printSavedBundle({ cluster, name, address }, out);
+  if (previousEntry !== undefined) noteUndeliveredMove(previousEntry, machine);
   if (needsSeed && entryAtSameAddress === undefined) noteMissingSeed(firstHost);
   if (otherHosts.length === 0) return;
   note("Before any host enrols, these hosts must install new join bundles to learn of the signer:");
@@ -128,6 +129,14 @@ function noteMove(before: FleetHost, after: FleetHost, { machines }: FleetPlan):
   if (!hasMoved || machines.length === 1) return;
   note(
     `Other hosts may list the former address or ports of ${after.name}. Once it has joined, update their join bundles: patina fleet renew --ssh`,
+  );
+}
+
+function noteUndeliveredMove(before: FleetHost, after: FleetHost): void {
+  const { api } = portsOf(after);
+  if (before.address === after.address && portsOf(before).api === api) return;
+  note(
+    `Commands now look for ${after.name} on port ${api} of ${after.address}, so \`patina status\` may report an outage until it has joined there.`,
   );
 }
 

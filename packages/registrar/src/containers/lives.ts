@@ -133,7 +133,7 @@ export function afterChecks(life: Life, apps: readonly string[], nowMs: number):
   const container = latest(life);
   // If its inspection has failed, a container that is listed as stopped has no exit time, or that of an earlier run.
   const exitMs = hasExited(container) ? msOf(container.State.FinishedAt) : 0;
-  const untilMs = exitMs >= (run.healthySinceMs ?? service.fromMs) ? exitMs : (life.removedAtMs ?? nowMs);
+  const untilMs = exitMs > 0 && exitMs >= (run.healthySinceMs ?? 0) ? exitMs : (life.removedAtMs ?? nowMs);
   return { ...life, run: { ...run, healthySinceMs: undefined }, service: { ...service, untilMs } };
 }
 

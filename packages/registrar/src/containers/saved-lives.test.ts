@@ -5,8 +5,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { must } from "@patina/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { SETTINGS } from "../testing/watched-engine.js";
+import { SimulatedEngine } from "../testing/simulated-engine.js";
+import { SETTINGS, WatchedEngine } from "../testing/watched-engine.js";
 import { ContainerModel } from "./container-model.js";
 import type { Container } from "./container.js";
 import { SavedLives } from "./saved-lives.js";
@@ -47,6 +49,26 @@ test("a crashed container of 0.6.0 still counts as failing, unlike one that was 
   ];
   expect(listOnce()).toEqual({ rows, problems: [] });
   expect(listOnce()).toEqual({ rows, problems: [] });
+});
+
+test("a container that had stopped long before the upgrade from 0.6.0 has not served lately", () => {
+  const engine = new SimulatedEngine(false);
+  engine.run("old");
+  engine.nowMs += 60_000;
+  engine.stop("old", 0);
+  engine.loseEvents();
+  const { Id, State } = must(engine.containers.get("old"), "the container");
+  const entry = { served: ["web"], steadyRestarts: 0, idleSince: State.FinishedAt, excusedRun: State.StartedAt };
+  writeFileSync(path, JSON.stringify([[Id, entry]]));
+  engine.nowMs += 30 * 86_400_000;
+
+  const watched = new WatchedEngine(engine, dir);
+  watched.model = new ContainerModel(SETTINGS, new SavedLives({ dir, worker: "iad-1" }, "first").read(engine.nowMs));
+  watched.list();
+  watched.rows(1800);
+  engine.run("experiment");
+  engine.exit("experiment", 1);
+  expect(watched.rows(5).join()).not.toContain("FAILING");
 });
 
 test("the file keeps everything that 0.6.0 reads after a downgrade", () => {

@@ -82,8 +82,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a left-behind worker borrows from the first stale peer",
     file: `${VIEW}/worker/restored-lenders.ts`,
-    from: "(wasStale && isNewest)",
-    to: "wasStale || isNewest",
+    from: "(wasStale && isBest)",
+    to: "wasStale || isBest",
     test: "packages/router/src/views/left-behind.test.ts",
   },
   {
@@ -91,6 +91,20 @@ export const PLANTED_VIEW = [
     file: `${VIEW}/worker/borrowing-link.ts`,
     from: "generation < lentGeneration &&",
     to: "generation < 0 &&",
+    test: "packages/router/src/views/left-behind.test.ts",
+  },
+  {
+    name: "view: an older peer replaces the lists of a left-behind worker",
+    file: `${VIEW}/worker/borrowing-link.ts`,
+    from: "restored.wouldSetBack(api)",
+    to: 'api === ""',
+    test: "packages/router/src/views/left-behind.test.ts",
+  },
+  {
+    name: "view: routers wait their turn among stale peers",
+    file: `${VIEW}/worker/borrowing-link.ts`,
+    from: "preferred: () => routers",
+    to: "preferred: () => []",
     test: "packages/router/src/views/left-behind.test.ts",
   },
   {

@@ -84,6 +84,26 @@ describe.each([0, 3])("with %i routers", (routers) => {
     first.state = "down";
     fleet.place("iad", "web", "outdated");
     expect(await listedAfter(60_000)).toBe("restored");
+    // For an app that has no such list, it is still better than the replica.
+    fleet.place("iad", "api", "unseen");
+    expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["unseen"]);
+    fleet.place("iad", "api", "updated");
+    expect(await listedAfter(100)).toBe("restored");
+    expect(idsOf(worker.subscribeAndRead("api", "endpoints"))).toEqual(["updated"]);
+    fleet.place("iad", "web", "deployed");
+    second.staleSinceMs = fleet.clock.monotonicMs();
+    expect(await listedAfter(1500)).toBe("deployed");
+  });
+
+  test("an unchanged app's age follows the lag of its lender, in both directions", async () => {
+    setPeers({ staleSinceMs: fleet.clock.monotonicMs() });
+    expect(await listedAfter(60_000)).toBe("restored");
+    setPeers({ staleSinceMs: fleet.clock.monotonicMs() - 4000 });
+    await listedAfter(2000);
+    expect(ageMs()).toBeLessThan(15_000);
+    setPeers({ staleSinceMs: -DAY_MS });
+    await listedAfter(2000);
+    expect(ageMs()).toBeGreaterThan(DAY_MS);
   });
 
   test.each<[string, Partial<RegionAgent>]>([
@@ -117,9 +137,9 @@ describe.each([0, 3])("with %i routers", (routers) => {
     expect([...results]).toEqual(["unknown", "found"]);
   });
 
-  test("it follows a peer that has turned stale after lending", async () => {
+  test.each([3000, 60_000])("it follows a peer that reports a lag of %i ms after lending", async (lagMs) => {
     expect(await listedAfter(BORROWED_MS)).toBe("restored");
-    setPeers({ staleSinceMs: fleet.clock.monotonicMs() - 3000 });
+    setPeers({ staleSinceMs: fleet.clock.monotonicMs() - lagMs });
     await fleet.clock.run(2 * REDIALED_MS);
     fleet.place("iad", "api", "unseen");
     expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["unseen"]);
@@ -156,4 +176,29 @@ describe.each([0, 3])("with %i routers", (routers) => {
       expect(await listedAfter(1200)).toBe(id);
     }
   });
+});
+
+test("among many stale peers, it returns to a router as soon as that relays a current one", async () => {
+  const fleet = new SmallFleet();
+  const peers = fleet.addRegion("iad", 30);
+  for (const peer of peers) Object.assign(peer, { generation: 2, staleSinceMs: 0 });
+  const router = fleet.addRouter();
+  fleet.place("iad", "web", "restored");
+  fleet.areWorkersLeftBehind = true;
+  fleet.workersCutOffSinceMs = fleet.clock.monotonicMs() - 1;
+  const worker = fleet.addWorker("iad", {}, undefined, { replyOf: (app) => ({ app, part: REVERTED }) });
+  await fleet.seen(worker, "web", "endpoints");
+  await fleet.clock.run(300_000); // The dial budget spreads the first attempt at each peer over minutes.
+  expect(idsOf(worker.subscribeAndRead("web", "endpoints"))).toEqual(["restored"]);
+
+  // Only the router can reach the peer that recovers.
+  const recovered = must(peers.at(-1), "a peer");
+  fleet.refused.add("worker>iad-30");
+  Object.assign(recovered, { staleSinceMs: undefined, ownRows: { web: [{ id: "new", address: "10.0.0.1:80" }] } });
+  recovered.feed.changed("web");
+  const isRelayed = async (): Promise<boolean> =>
+    idsOf(await fleet.seen(router.view, "web", "endpoints"))?.[0] === "new";
+  for (let ms = 0; ms < 300_000 && !(await isRelayed()); ms += 100) await fleet.clock.run(100);
+  await fleet.clock.run(2 * REDIALED_MS);
+  expect(idsOf(worker.subscribeAndRead("web", "endpoints"))).toEqual(["new"]);
 });

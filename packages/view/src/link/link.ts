@@ -55,7 +55,7 @@ export class Link<Part> {
     });
     this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onRoundExhausted(round));
     this.#outages = new Outages(options, this.#peers);
-    this.#newerCache = new NewerCache(this.mirror);
+    this.#newerCache = new NewerCache(this.mirror, options.wouldSetBack);
   }
 
   // 1. Requests.
@@ -249,6 +249,8 @@ export class Link<Part> {
     if (!isDue || this.#peers.candidates().length < 2) return;
     this.#comparedMs = nowMs;
     this.#rounds.pingOtherThan(primary);
+    const preferred = this.#options.preferred?.() ?? [];
+    if (preferred.length > 0 && !preferred.includes(primary.api)) this.#rounds.pingAmong(preferred);
   }
 
   // 4. Replies. Any peer may respond to a request, and its response can make it the primary.

@@ -6,6 +6,7 @@
 import { withAwaitedRows } from "../wire/awaited-rows.js";
 import type { Answer, AppReply, RegionPart } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";
+import type { LinkOptions } from "./options.js";
 import type { Peer } from "./peer.js";
 
 /** A replica that is at most this much older than the cache is accepted at once, so that failovers stay quick. */
@@ -15,6 +16,7 @@ const KEEP_MS = 30_000;
 
 export class NewerCache<Part> {
   readonly #mirror: Mirror<Part>;
+  readonly #wouldSetBack: LinkOptions<Part>["wouldSetBack"];
   /** The last response of a healthy primary. Undefined once the cache has taken the data of a flawed one. */
   #confirmed: { readonly api: string; readonly generation: number; readonly atMs: number } | undefined;
   #isKept = false;
@@ -24,8 +26,10 @@ export class NewerCache<Part> {
   readonly #deferred = new Map<string, { readonly reply: AppReply<Part>; readonly atMs: number }>();
   #isFullLoadDeferred = false;
 
-  constructor(mirror: Mirror<Part>) {
+  /** `wouldSetBack` protects the cache without a time limit. */
+  constructor(mirror: Mirror<Part>, wouldSetBack: LinkOptions<Part>["wouldSetBack"]) {
     this.#mirror = mirror;
+    this.#wouldSetBack = wouldSetBack;
   }
 
   isNewerThan({ stale_ms: staleMs }: Answer<Part>, sentMs: number): boolean {
@@ -48,6 +52,7 @@ export class NewerCache<Part> {
   }
 
   #shouldKeep(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): boolean {
+    if (this.#wouldSetBack?.(peer.api) === true) return true;
     if (this.#confirmed === undefined) return false;
     const { api, generation, atMs } = this.#confirmed;
     // Until a restore has settled, the new generation may lack services that are running.

@@ -18,6 +18,10 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
    * data.
    */
   readonly generation?: () => number;
+  /** While a flawed agent outside this list is the primary, these agents do not wait for their turn to be compared. */
+  readonly preferred?: () => readonly string[];
+  /** Whether this agent's data is older than the cache's. If so, it supplies only the apps that are not cached. */
+  readonly wouldSetBack?: (api: string) => boolean;
   /** Whether a slow request may also be sent to a second agent. */
   readonly mayHedge?: () => boolean;
   /** Called before each new connection. If it returns false, the request goes to the next agent instead. */

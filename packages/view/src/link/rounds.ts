@@ -104,6 +104,12 @@ export class Rounds<Part> {
     this.#begin(round);
   }
 
+  pingAmong(apis: readonly string[]): void {
+    const round = new Round<Part>(++this.#lastRequestNumber, []);
+    round.only = apis;
+    this.#begin(round);
+  }
+
   /** Undefined once the round has ended. */
   find(requestNumber: number): Round<Part> | undefined {
     return this.#running.get(requestNumber);
@@ -166,7 +172,7 @@ export class Rounds<Part> {
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
     const hasAttemptsLeft = round.tried.size < config.attemptsMax;
-    const untried = hasAttemptsLeft ? this.#peers.inOrder().filter((it) => !round.tried.has(it)) : [];
+    const untried = hasAttemptsLeft ? this.#peers.inOrder().filter((it) => round.mayTry(it)) : [];
     const hasCallers = round.callers.length > 0;
     const peer = untried.find(
       (it) => it.mayBeAsked(nowMs, hasCallers, config) && (it.isOpen || this.#options.takeDial?.(it.api) !== false),
@@ -211,6 +217,8 @@ export class Round<Part> {
   readonly question: Question;
   readonly callers: readonly Caller<Part>[];
   readonly tried = new Set<Peer<Part>>();
+  /** If set, no other agents are asked. */
+  only: readonly string[] | undefined;
   /** Agents that may still answer. */
   readonly awaited = new Set<Peer<Part>>();
   /** Why each attempt failed, as in `10.0.0.1:7101: it has not caught up`. */
@@ -225,6 +233,10 @@ export class Round<Part> {
     const apps = [...new Set(callers.flatMap(({ app }) => app ?? []))];
     this.question = { ask: requestNumber, ...(apps.length === 0 ? {} : { apps }), ...otherFields };
     this.callers = callers;
+  }
+
+  mayTry(peer: Peer<Part>): boolean {
+    return !this.tried.has(peer) && (this.only?.includes(peer.api) ?? true);
   }
 
   /** Stops waiting for this agent. Returns false if the round was not waiting for it. */

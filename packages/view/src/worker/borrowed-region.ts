@@ -72,6 +72,8 @@ export class BorrowedRegion {
   #reachesNoPeer = false;
   /** `#awaitedWorkers` as of the last check, to notice a change. */
   #lastAwaited = "";
+  /** The lender's staleness as of the last check. It is part of every borrowed app's age. */
+  #lenderStaleSinceMs: number | undefined;
   #isLenderWholeFleet = false;
   #isClosed = false;
   #openedMs = -Infinity;
@@ -246,7 +248,9 @@ export class BorrowedRegion {
     ];
     const isLenderWholeFleet = this.canBorrow && this.#link?.peers.primary?.isWholeFleet === true;
     const awaited = this.#awaitedWorkers.join();
+    const lenderStaleSinceMs = this.#link?.staleness.sinceMs;
     const affectsAllApps =
+      lenderStaleSinceMs !== this.#lenderStaleSinceMs ||
       awaited !== this.#lastAwaited ||
       isOutOfService !== this.#isWorkerOutOfService ||
       reachesNoPeer !== this.#reachesNoPeer ||
@@ -255,6 +259,7 @@ export class BorrowedRegion {
     this.#isWorkerOutOfService = isOutOfService;
     this.#reachesNoPeer = reachesNoPeer;
     this.#lastAwaited = awaited;
+    this.#lenderStaleSinceMs = lenderStaleSinceMs;
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
     for (const app of apps) {

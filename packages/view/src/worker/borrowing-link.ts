@@ -59,6 +59,9 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
       [routers, peerCount] = [options.routers(), peerApis.length];
       return [...routers, ...peerApis];
     },
+    // Among many stale peers, a router finds the first one that recovers much sooner than this link would.
+    preferred: () => routers,
+    wouldSetBack: (api) => restored.wouldSetBack(api),
     connect: (api, events) => {
       if (peers !== undefined && !routers.includes(api)) {
         const admit = (status: AgentStatus): boolean => restored.admit(api, status, options.clock.monotonicMs());

@@ -178,7 +178,8 @@ describe.each([0, 3])("with %i routers", (routers) => {
   });
 });
 
-test("among many stale peers, it returns to a router as soon as that relays a current one", async () => {
+// The dial budget spreads the first attempt at each peer over minutes. The two waits end at different peers' turns.
+test.each([300_000, 400_000])("among many peers that are stale for %i ms, a router need not wait", async (staleMs) => {
   const fleet = new SmallFleet();
   const peers = fleet.addRegion("iad", 30);
   for (const peer of peers) Object.assign(peer, { generation: 2, staleSinceMs: 0 });
@@ -188,7 +189,7 @@ test("among many stale peers, it returns to a router as soon as that relays a cu
   fleet.workersCutOffSinceMs = fleet.clock.monotonicMs() - 1;
   const worker = fleet.addWorker("iad", {}, undefined, { replyOf: (app) => ({ app, part: REVERTED }) });
   await fleet.seen(worker, "web", "endpoints");
-  await fleet.clock.run(300_000); // The dial budget spreads the first attempt at each peer over minutes.
+  await fleet.clock.run(staleMs);
   expect(idsOf(worker.subscribeAndRead("web", "endpoints"))).toEqual(["restored"]);
 
   // Only the router can reach the peer that recovers.

@@ -26,7 +26,6 @@ export class NewerCache<Part> {
   readonly #deferred = new Map<string, { readonly reply: AppReply<Part>; readonly atMs: number }>();
   #isFullLoadDeferred = false;
 
-  /** `wouldSetBack` protects the cache without a time limit. */
   constructor(mirror: Mirror<Part>, wouldSetBack: LinkOptions<Part>["wouldSetBack"]) {
     this.#mirror = mirror;
     this.#wouldSetBack = wouldSetBack;

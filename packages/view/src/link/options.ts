@@ -18,9 +18,9 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
    * data.
    */
   readonly generation?: () => number;
-  /** While a flawed agent outside this list is the primary, these agents do not wait for their turn to be compared. */
+  /** A flawed primary is normally compared with one agent at a time. These agents are also tried every time. */
   readonly preferred?: () => readonly string[];
-  /** Whether this agent's data is older than the cache's. If so, it supplies only the apps that are not cached. */
+  /** For as long as this is true, the agent's data is older than the cache's, and it supplies only uncached apps. */
   readonly wouldSetBack?: (api: string) => boolean;
   /** Whether a slow request may also be sent to a second agent. */
   readonly mayHedge?: () => boolean;

@@ -75,8 +75,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a stale worker borrows from a stale peer",
     file: `${VIEW}/worker/borrowing-link.ts`,
-    from: "admit(peer) : peer.stale_ms === undefined",
-    to: "admit(peer) : true",
+    from: "admit() : peer.stale_ms === undefined",
+    to: "admit() : true",
     test: "packages/router/src/views/stale-standalone.test.ts",
   },
   {
@@ -88,9 +88,16 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a left-behind worker returns to reverted lists",
-    file: `${VIEW}/worker/borrowing-link.ts`,
-    from: "generation < lentGeneration &&",
+    file: `${VIEW}/worker/lent-generation.ts`,
+    from: "generation < this.#latest &&",
     to: "generation < 0 &&",
+    test: "packages/router/src/views/left-behind.test.ts",
+  },
+  {
+    name: "view: a left-behind worker serves a lost generation for ever",
+    file: `${VIEW}/worker/lent-generation.ts`,
+    from: "this.#refusedSinceMs ??= nowMs",
+    to: "this.#refusedSinceMs = nowMs",
     test: "packages/router/src/views/left-behind.test.ts",
   },
   {

@@ -160,6 +160,22 @@ describe.each([0, 3])("with %i routers", (routers) => {
     expect(ageMs()).toBeLessThan(1500);
   });
 
+  // Routers accept such a region only once `region readmit` has given it a later generation.
+  const recreated = routers === 0 ? [1, 2] : [4];
+  test.each(recreated)("it follows generation %i once the borrowed generation 3 is lost", async (generation) => {
+    setPeers({ generation: 3 });
+    fleet.place("iad", "web", "restored");
+    expect(await listedAfter(BORROWED_MS)).toBe("restored");
+    fleet.set("down", "iad-1", "iad-2");
+    await fleet.clock.run(60_000);
+    setPeers({ state: "running", generation });
+    fleet.place("iad", "web", "recreated");
+    expect(await listedAfter(20_000)).toBe(generation < 3 ? "restored" : "recreated");
+    expect(await listedAfter(20_000)).toBe("recreated");
+    fleet.place("iad", "web", "deployed");
+    expect(await listedAfter(100)).toBe("deployed");
+  });
+
   test("it borrows through a router if it cannot reach its peers", async () => {
     fleet.addRouter();
     for (const api of ["iad-1", "iad-2"]) fleet.refused.add(`worker>${api}`);

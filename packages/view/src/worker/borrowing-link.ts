@@ -11,6 +11,7 @@ import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.js";
 import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.js";
 import { columnsOf } from "../wire/parts.js";
 import type { DialBudget } from "./dial-budget.js";
+import { LentGeneration } from "./lent-generation.js";
 import { RestoredLenders } from "./restored-lenders.js";
 
 /** The other agents of the worker's region. */
@@ -41,12 +42,11 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
   let routers: readonly string[] = [];
   let peerCount = 0;
   const restored = new RestoredLenders();
-  /** The latest generation of which a lender has sent a list. A router's status does not state it. */
-  let lentGeneration = 0;
+  const lent = new LentGeneration(peers?.generation ?? Infinity);
   const whyLeaveRouter = (api: string, { unreached = 0 }: AgentStatus): string | undefined => {
     if (peers?.isLeftBehind?.() !== true) return undefined;
     const nowMs = options.clock.monotonicMs();
-    if (unreached === 0 && lentGeneration > peers.generation) restored.noteRouter(api, lentGeneration, nowMs);
+    if (unreached === 0 && lent.latest > peers.generation) restored.noteRouter(api, lent.latest, nowMs);
     // A stale peer may lend now, whereas the router waits for a current one.
     return unreached > 0 && restored.isPeerReachable(nowMs) ? "it reaches no current agent of the region" : undefined;
   };
@@ -64,8 +64,13 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
     wouldSetBack: (api) => restored.wouldSetBack(api),
     connect: (api, events) => {
       if (peers !== undefined && !routers.includes(api)) {
-        const admit = (status: AgentStatus): boolean => restored.admit(api, status, options.clock.monotonicMs());
-        return connectUnless((status) => whyCannotLend(status, peers, admit), peers.connect, api, events);
+        const whyRefuse = (status: AgentStatus): string | undefined => {
+          const nowMs = options.clock.monotonicMs();
+          const refusal = whyCannotLend(status, peers, () => restored.admit(api, status, nowMs));
+          const whyReplaced = lent.judgePeer(status.generation, refusal === undefined, nowMs);
+          return refusal ?? whyReplaced;
+        };
+        return connectUnless(whyRefuse, peers.connect, api, events);
       }
       const channel = connectUnless((status) => whyLeaveRouter(api, status), options.connect, api, events);
       channel.send({ only: region });
@@ -77,14 +82,7 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
       return routers.every((it) => link.peers.hasFailed(it)) && dials.take(peerCount, options.clock.monotonicMs());
     },
     sizeOf: sizeOfRegionPart,
-    // An agent that has yet to notice the restore considers itself current, so the link may prefer it.
-    refusalOf: ({ generation }) =>
-      generation < lentGeneration && lentGeneration > (peers?.generation ?? Infinity)
-        ? `its lender has generation ${generation}, which ${lentGeneration} has replaced`
-        : undefined,
-  });
-  link.mirror.onChanged((app) => {
-    lentGeneration = Math.max(lentGeneration, link.mirror.get(app)?.part?.generation ?? 0);
+    refusalOf: ({ generation }) => lent.judgeList(generation),
   });
   return link;
 }
@@ -115,13 +113,13 @@ function connectUnless(
 function whyCannotLend(
   peer: AgentStatus,
   { generation, isSettling, isLeftBehind }: RegionPeers,
-  admit: (peer: AgentStatus) => boolean,
+  admit: () => boolean,
 ): string | undefined {
   const isOtherSideOfRestore = (peer.generation < generation ? isSettling : isLeftBehind)?.() === true;
   if (peer.generation !== generation && !isOtherSideOfRestore)
     return `it has generation ${peer.generation} instead of ${generation}`;
   if (peer.behind === true) return "it has not caught up";
   if ((peer.unreached ?? 0) > 0) return "it reaches less than half of the region";
-  const mayLend = peer.generation > generation ? admit(peer) : peer.stale_ms === undefined;
+  const mayLend = peer.generation > generation ? admit() : peer.stale_ms === undefined;
   return mayLend ? undefined : "its replica is stale";
 }

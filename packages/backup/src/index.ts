@@ -25,7 +25,7 @@ export {
   type Obstacle,
   retryPauseMs,
 } from "./turns/departure.js";
-export { judgeHearsay } from "./turns/hearsay.js";
+export { deniesRestore, judgeHearsay } from "./turns/hearsay.js";
 export {
   isOverdue,
   type PeerProgress,

@@ -54,7 +54,13 @@ export class RestoreTurns {
       const known = [...this.#parts.dataDir.rememberedPeers().map(memberOf), ...this.members()];
       return new Map(known.map((it) => [it.nodeId, it]));
     };
-    const context = { ...this.#parts, ...surroundings, knownPeers, onDecided: () => this.#apply() };
+    const context: TurnContext = {
+      ...this.#parts,
+      ...surroundings,
+      knownPeers,
+      onDecided: () => this.#apply(),
+      abandonIfLost: async (pending) => this.#abandonIfLost(context, pending),
+    };
     this.#context = context;
     this.#hearsay = new HearsayWatch(context);
     this.#timer = setInterval(() => this.#tick(), HEARSAY_EVERY_MS).unref();
@@ -160,7 +166,7 @@ export class RestoreTurns {
 
   // The stages.
 
-  /** Resolves to true when the agent should exit, and to false if a later restore has replaced this one. */
+  /** Resolves to true when the agent should exit, and to false if this restore was replaced or lost. */
   async awaitTurn(pending: PendingSwitch): Promise<boolean> {
     const context = must(this.#context, "a started agent");
     const wasOutOfLine = this.#departing?.state.wasOutOfLine === true || this.#hearsay?.wasOutOfLine === true;
@@ -179,18 +185,22 @@ export class RestoreTurns {
    * again, and is blocked until a check of the store either begins the real switch, or finds no restore.
    */
   #awaitStore(context: TurnContext, note: Note): void {
-    const { generations } = context.backups ?? {};
-    if (generations === undefined) return;
-    const assertCouldSwitch = async (): Promise<void> => {
-      await generations.check();
-      if (this.#departing?.pending !== pending) return;
-      this.#departing.stop();
-      this.#departing = undefined;
-      removeNote(context);
-      this.#apply();
-    };
+    if (context.backups?.generations === undefined) return;
+    const assertCouldSwitch = async (): Promise<void> => this.#abandonIfLost(context, pending);
     const pending: PendingSwitch = { ...note, assertCouldSwitch, download: async () => undefined };
     this.awaitTurn(pending).catch((err: unknown) => context.log.warn({ err }, "cannot await the restore"));
+  }
+
+  async #abandonIfLost(context: TurnContext, pending: PendingSwitch): Promise<void> {
+    const { generation } = pending;
+    const newest = await context.backups?.generations.check(generation);
+    // If the store has another restore, the check has begun the switch to it, which replaces this departure.
+    if (this.#departing?.pending !== pending || newest === undefined || newest >= generation) return;
+    context.log.warn({ generation }, "the store no longer has the restore, so this agent keeps its data");
+    this.#departing.stop();
+    this.#departing = undefined;
+    removeNote(context);
+    this.#apply();
   }
 
   async #settle(context: TurnContext, arriving: Arriving): Promise<void> {

@@ -30,7 +30,7 @@ export interface GenerationWatchOptions extends SwitchingAgent {
    * Called when there is a newer generation. The process must exit, so that its next start restores that generation.
    */
   readonly onSuperseded: (error: AppError) => void;
-  /** Delays `onSuperseded` until this agent may stop serving. False means that a later restore has taken over. */
+  /** Delays `onSuperseded` until this agent may stop serving. False means that the switch was replaced or abandoned. */
   readonly awaitTurn: (pending: PendingSwitch) => Promise<boolean>;
   /** Called when a background check fails. */
   readonly onFailed: (error: unknown) => void;
@@ -75,12 +75,16 @@ export class GenerationWatch {
   /**
    * Lists the store, returns its newest generation, and begins the switch if that is newer than the agent's. Throws
    * store errors, and `store-foreign` for another fleet's store.
+   *
+   * A caller that will abandon its switch if the store has lost that generation passes it as `doubted`. Its number, and
+   * any lower one, can then begin a switch again.
    */
-  async check(): Promise<number> {
+  async check(doubted?: number): Promise<number> {
     const { objects, cluster } = this.#options;
     if ((await this.#options.checkOwnership()) === "foreign") throw foreignStoreError(objects, cluster.name);
     const newerGeneration = await currentGenerationIfNewer(objects, cluster.name, cluster.generation);
     this.#firstRead.markDone();
+    if (this.#switchingTo === doubted && (newerGeneration?.generation ?? 0) < doubted) this.#switchingTo = 0;
     if (newerGeneration === undefined) return cluster.generation;
     if (newerGeneration.generation > this.#switchingTo) void this.#switchTo(newerGeneration);
     return newerGeneration.generation;

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   isOutage,
   advanceDeparture,
+  deniesRestore,
   type Departure,
   type DepartureFacts,
   hasResumed,
@@ -147,6 +148,11 @@ export class Departing {
       await assertCouldSwitch();
       if (inTurns) await download();
     });
+    // An empty store alone proves nothing, because its directory may only be unmounted.
+    if (!this.#isPrepared && deniesRestore(this.#polls.sightings)) {
+      const { abandonIfLost, log } = this.#context;
+      await abandonIfLost(this.pending).catch((err: unknown) => log.debug({ err }, "cannot look for the restore"));
+    }
     this.#isAttempting = false;
   }
 

@@ -1,5 +1,5 @@
 /** The parts of an agent that the stages of a restore work with. */
-import type { CheckpointService } from "@patina/backup";
+import type { CheckpointService, PendingSwitch } from "@patina/backup";
 import type { AppError } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { ReplicatedDatabase } from "@patina/database";
@@ -29,6 +29,8 @@ export interface TurnContext extends Replication, Surroundings {
   readonly knownPeers: () => ReadonlyMap<string, Member>;
   /** A stage calls this after each decision, so that the rest of the agent sees the result at once. */
   readonly onDecided: () => void;
+  /** Ends the departure if the store no longer has its restore. Throws the store's errors. */
+  readonly abandonIfLost: (pending: PendingSwitch) => Promise<void>;
 }
 
 /** The peers that a stage counts as alive whatever gossip says, and those that it counts as dead unless gossip knows. */

@@ -101,6 +101,13 @@ export const PLANTED_VIEW = [
     test: "packages/router/src/views/left-behind.test.ts",
   },
   {
+    name: "view: a lost generation makes its former peers seem old",
+    file: `${VIEW}/worker/borrowing-link.ts`,
+    from: "restored.forgetAfter(status.generation)",
+    to: "restored.forgetAfter(Infinity)",
+    test: "packages/router/src/views/left-behind.test.ts",
+  },
+  {
     name: "view: an older peer replaces the lists of a left-behind worker",
     file: `${VIEW}/worker/borrowing-link.ts`,
     from: "restored.wouldSetBack(api)",

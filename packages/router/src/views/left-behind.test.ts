@@ -163,12 +163,14 @@ describe.each([0, 3])("with %i routers", (routers) => {
   // Routers accept such a region only once `region readmit` has given it a later generation.
   const recreated = routers === 0 ? [1, 2] : [4];
   test.each(recreated)("it follows generation %i once the borrowed generation 3 is lost", async (generation) => {
-    setPeers({ generation: 3 });
-    fleet.place("iad", "web", "restored");
-    expect(await listedAfter(BORROWED_MS)).toBe("restored");
+    setPeers({ generation: 3, staleSinceMs: 0, restore: { settling: true } });
+    await fleet.clock.run(BORROWED_MS + REDIALED_MS);
+    setPeers({ staleSinceMs: undefined, restore: {} });
+    expect(await listedAfter(20_000)).toBe("restored");
     fleet.set("down", "iad-1", "iad-2");
     await fleet.clock.run(60_000);
-    setPeers({ state: "running", generation });
+    second.state = "running"; // This peer has not lent, so its last response was the one from its settling.
+    setPeers({ generation });
     fleet.place("iad", "web", "recreated");
     expect(await listedAfter(20_000)).toBe(generation < 3 ? "restored" : "recreated");
     expect(await listedAfter(20_000)).toBe("recreated");

@@ -68,6 +68,7 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
           const nowMs = options.clock.monotonicMs();
           const refusal = whyCannotLend(status, peers, () => restored.admit(api, status, nowMs));
           const whyReplaced = lent.judgePeer(status.generation, refusal === undefined, nowMs);
+          if (refusal === undefined && whyReplaced === undefined) restored.forgetAfter(status.generation);
           return refusal ?? whyReplaced;
         };
         return connectUnless(whyRefuse, peers.connect, api, events);

@@ -52,6 +52,13 @@ export class RestoredLenders {
     return staleMs === undefined || (wasStale && isBest);
   }
 
+  /** Call it when a peer of this generation lends. Later generations may be lost, and must not make it seem old. */
+  forgetAfter(generation: number): void {
+    for (const [api, standing] of this.#stale) if (standing.generation > generation) this.#stale.delete(api);
+    if ((this.#newest?.generation ?? 0) > generation) this.#newest = undefined;
+    if ((this.#bestPeer?.standing.generation ?? 0) > generation) this.#bestPeer = undefined;
+  }
+
   /** Whether this peer's lists are older than some that the worker may have served. */
   wouldSetBack(api: string): boolean {
     const standing = this.#stale.get(api);

@@ -297,6 +297,13 @@ export const PLANTED = [
     to: "witnesses.length > 0 ||",
     test: "packages/backup/src/turns/hearsay.test.ts",
   },
+  {
+    name: "peers without their store make an agent abandon a restore",
+    file: "packages/backup/src/turns/departure.ts",
+    from: "({ wasBack }) => wasBack",
+    to: "({ wasBack }) => wasBack !== undefined",
+    test: "packages/backup/src/turns/departure.test.ts",
+  },
   ...PLANTED_IN_CLUSTERS,
   ...PLANTED_IN_OLD_COPIES,
   ...PLANTED_MEMBERSHIP,

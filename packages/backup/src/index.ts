@@ -19,13 +19,14 @@ export {
   type Departure,
   type DepartureFacts,
   hasResumed,
+  havePeersLostRestore,
   isLastServer,
   isOutOfLine,
   isOwnTurn,
   type Obstacle,
   retryPauseMs,
 } from "./turns/departure.js";
-export { deniesRestore, judgeHearsay } from "./turns/hearsay.js";
+export { judgeHearsay } from "./turns/hearsay.js";
 export {
   isOverdue,
   type PeerProgress,

@@ -65,6 +65,15 @@ export function hasResumed({ learnedMs, linedUpMs, isLeftBehind }: Departure, no
   return linedUpMs === undefined && !isLeftBehind && nowMs - learnedMs >= TURN_LIMITS.blockedMs;
 }
 
+/**
+ * Whether every peer that had switched is running in an earlier generation again. Other peers prove nothing, because
+ * they may only be unable to read their store.
+ */
+export function havePeersLostRestore(peers: Sightings): boolean {
+  const switched = Object.values(peers).filter(({ wasBack }) => wasBack);
+  return switched.length > 0 && switched.every(({ progress }) => progress === "unaware" || progress === "unconfirmed");
+}
+
 export function isOwnTurn({ linedUpMs, wasOutOfLine }: Departure, facts: DepartureFacts): boolean {
   const { downloadMs, turnMs, reconnectMs, rejoinMs } = TURN_LIMITS;
   const { nowMs, place, peers, isDownloading, obstacle } = facts;

@@ -1,6 +1,6 @@
 /** When an agent without its store believes that its peers have left it behind. */
 import { expect, test } from "vitest";
-import { deniesRestore, judgeHearsay } from "./hearsay.js";
+import { judgeHearsay } from "./hearsay.js";
 import { type PeerProgress, sighted, TURN_LIMITS } from "./line.js";
 
 type Peers = Record<string, PeerProgress | undefined>;
@@ -47,18 +47,4 @@ test("a verdict outlasts a restart of the witnesses, but neither their absence n
   expect(judge("z", { a: "exited", b: "silent" }, hearsayMs - 1, 0)).toBe(0);
   expect(judge("z", { a: "exited", b: "silent" }, hearsayMs, 0)).toBeUndefined();
   expect(judge("z", { a: "settled", b: "unaware" }, 1, 0)).toBeUndefined();
-});
-
-test.each<[PeerProgress[], boolean]>([
-  [["unaware", "unconfirmed"], true],
-  [["unconfirmed", "silent", "exited"], true],
-  [["unconfirmed", "unconfirmed", "blocked"], true],
-  [["unconfirmed", "unconfirmed", "settled"], false],
-  [["unconfirmed", "blocked"], false],
-  [["unconfirmed", "waiting"], false],
-  [["silent", "exited"], false],
-  [[], false],
-])("peers that are %j deny a restore: %s", (progress, isDenied) => {
-  const peers = Object.fromEntries(progress.map((it, n) => [`peer-${n}`, sighted(undefined, it, 0)]));
-  expect(deniesRestore(peers)).toBe(isDenied);
 });

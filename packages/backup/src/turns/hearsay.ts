@@ -32,13 +32,6 @@ export function judgeHearsay(confirmedMs: number | undefined, facts: HearsayFact
   return witnesses.length > 1 || believesSoleWitness(witnesses, facts) ? nowMs : undefined;
 }
 
-/** Whether no peer has switched to a restore, and most of those that respond have not read it either. */
-export function deniesRestore(peers: Sightings): boolean {
-  const responding = Object.values(peers).filter(hasResponded);
-  const witnesses = responding.filter(isWitness);
-  return 2 * witnesses.length < responding.length && !witnesses.some((it) => stands(it, "back"));
-}
-
 function hasResponded(peer: Sighting | undefined): boolean {
   return peer !== undefined && peer.progress !== "exited" && peer.progress !== "silent";
 }

@@ -73,6 +73,8 @@ export interface Sighting {
   readonly first: PeerProgress;
   /** Since when the peer has had its present standing. */
   readonly sinceMs: number;
+  /** Whether any poll has found the peer in the new generation. */
+  readonly wasBack?: boolean;
 }
 
 /** By node id. A peer has no entry until its first poll has ended. */
@@ -80,7 +82,8 @@ export type Sightings = Readonly<Record<string, Sighting>>;
 
 export function sighted(before: Sighting | undefined, progress: PeerProgress, nowMs: number): Sighting {
   const isUnchanged = before !== undefined && STANDINGS[before.progress] === STANDINGS[progress];
-  return { progress, first: before?.first ?? progress, sinceMs: isUnchanged ? before.sinceMs : nowMs };
+  const wasBack = before?.wasBack === true || STANDINGS[progress] === "back";
+  return { progress, first: before?.first ?? progress, sinceMs: isUnchanged ? before.sinceMs : nowMs, wasBack };
 }
 
 export function stands(peer: Sighting | undefined, standing: Standing): boolean {

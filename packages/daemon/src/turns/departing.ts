@@ -3,10 +3,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   isOutage,
   advanceDeparture,
-  deniesRestore,
   type Departure,
   type DepartureFacts,
   hasResumed,
+  havePeersLostRestore,
   isLastServer,
   isOverdue,
   isOwnTurn,
@@ -149,7 +149,7 @@ export class Departing {
       if (inTurns) await download();
     });
     // An empty store alone proves nothing, because its directory may only be unmounted.
-    if (!this.#isPrepared && deniesRestore(this.#polls.sightings)) {
+    if (!this.#isPrepared && havePeersLostRestore(this.#polls.sightings)) {
       const { abandonIfLost, log } = this.#context;
       await abandonIfLost(this.pending).catch((err: unknown) => log.debug({ err }, "cannot look for the restore"));
     }

@@ -37,7 +37,7 @@ beforeAll(async () => {
   writeFileSync(join(dir, "company.pem"), authority.certificate);
   const { certificate: cert, key } = await issuer.pair(authority, {
     node: "0".repeat(32),
-    hosts: [WORKER.host, "shop.invalid"],
+    hosts: [WORKER.host, "shop.invalid", "192.0.2.7"],
   });
   [plainPort, securePort] = [await listen(createServer(echo)), await listen(createSecureServer({ cert, key }, echo))];
 });
@@ -83,6 +83,8 @@ test.each([
   [{ header: { Host: ["shop.invalid"] } }, "host shop.invalid, name shop.invalid"],
   [{ tls_server_name: "shop.invalid" }, "host worker.invalid:PORT, name shop.invalid"],
   [{ tls_server_name: "other.invalid" }, "does not match certificate's altnames"],
+  [{ tls_server_name: "192.0.2.7" }, "host worker.invalid:PORT, name false"],
+  [{ tls_server_name: "192.0.2.8" }, "does not match certificate's altnames"],
 ])("HTTPS with the system's authorities and %j", async (more, wanted) => {
   vi.stubEnv("SSL_CERT_DIR", dir);
   expect(await run({ http: `https://${WORKER.host}:${securePort}/`, ...more }, securePort)).toContain(wanted);
@@ -115,4 +117,12 @@ test.each<[string, string, (socket: Socket) => unknown]>([
 test("a gRPC check over TLS asks for HTTP/2, which a server of HTTP/1.1 refuses", async () => {
   const check = { grpc: `127.0.0.1:${securePort}`, GRPCUseTLS: true, TLSSkipVerify: true };
   expect(await run(check, securePort)).toMatch(/^gRPC check 127\.0\.0\.1:PORT: .*no application protocol/);
+});
+
+test.each([
+  ["192.0.2.7", "Success"],
+  ["192.0.2.8", "does not match certificate's altnames"],
+])("a TCP check verifies the certificate against the IP address %s", async (name, wanted) => {
+  vi.stubEnv("SSL_CERT_DIR", dir);
+  expect(await run({ tcp: true, tcp_use_tls: true, tls_server_name: name }, securePort)).toContain(wanted);
 });

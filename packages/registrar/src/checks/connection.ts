@@ -7,8 +7,9 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely, type ConnectionOptions } from "node:tls";
 import type { Check } from "@patina/consul-protocol";
-import { type Address, isIpv4, isIpv6 } from "@patina/endpoints";
+import type { Address } from "@patina/endpoints";
 import { hostCaContext } from "@patina/system";
+import { tlsNameOptions } from "../tls-name.js";
 
 /** If an address has not connected within this time, the next one is tried in parallel. */
 const NEXT_ADDRESS_AFTER_MS = 100;
@@ -37,9 +38,8 @@ export async function connectTo(
   const { host, port } = address;
   const socket = await dial(attempt, host, port);
   if (!check.usesTls) return socket;
-  // The server name in TLS must not be an IP address. An empty name is not sent.
-  const servername = check.tlsName || (isIpv4(host) || isIpv6(host) ? "" : host);
-  const secured = closedBy(signal, connectSecurely({ socket, host, servername, ...trustOf(check), ...protocols }));
+  const options = { socket, host, ...tlsNameOptions(check.tlsName || host), ...trustOf(check), ...protocols };
+  const secured = closedBy(signal, connectSecurely(options));
   await once(secured, "secureConnect");
   return secured;
 }

@@ -7,6 +7,7 @@ import { type ClientRequest, type IncomingMessage, request as plainRequest } fro
 import { Agent, type RequestOptions, request as secureRequest } from "node:https";
 import type { Socket } from "node:net";
 import { forFirstRequest } from "@patina/system";
+import { tlsNameOptions } from "../tls-name.js";
 import { type Attempt, dial, trustOf } from "./connection.js";
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
@@ -50,7 +51,7 @@ export async function sendRequest(attempt: Attempt, checkRequest: CheckRequest):
   const socket = await dial(attempt, url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || defaultPort));
   // A check uses its connection once and forwards nothing, so the lenient parser is safe.
   const options = { method, headers, signal, defaultPort, insecureHTTPParser: true, maxHeaderSize: HEAD_BYTES_MAX };
-  const tls = { socket, ...(check.tlsName ? { servername: check.tlsName } : {}) };
+  const tls = { socket, ...(check.tlsName ? tlsNameOptions(check.tlsName) : {}) };
   // Unless `servername` is set, Node's HTTPS agent takes the TLS name from the `Host` header.
   const request =
     url.protocol === "https:"

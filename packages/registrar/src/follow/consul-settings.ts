@@ -8,6 +8,7 @@ import { Agent } from "node:https";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { hostCaCertificates, readTextFile } from "@patina/system";
+import { tlsNameOptions } from "../tls-name.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -76,7 +77,7 @@ export class ConsulSettings {
       ...files,
       ca: ca ?? hostCaCertificates(),
       allowPartialTrustChain: true, // Go trusts every certificate in the file, even without its root.
-      ...(servername && { servername }),
+      ...(servername && tlsNameOptions(servername)),
       rejectUnauthorized: !/^(0|f|false)$/i.test(verify),
       keepAlive: true,
     });

@@ -107,19 +107,27 @@ function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], 
 }
 
 /**
- * Adds a column, and throws if the column's type would convert its default. With `TEXT DEFAULT 1.10`, SQLite gives
- * existing rows the default as written, but gives new rows the converted value. A row's value would then depend on
- * whether a member received the row before or after the migration.
+ * Adds a column, and throws if the column's type would convert its default. With `TEXT DEFAULT 1.10`, SQLite before 3.55
+ * gives existing rows the default as written, but gives new rows the converted value. A row's value would then depend on
+ * whether a member received the row before or after the migration, and would change in a downgrade to 0.6.0.
  */
 function addColumn(db: Database, table: TableSchema, column: Column): void {
   alter(db, table, `ADD COLUMN ${column.definition}`);
   if (column.isGenerated) return;
   const readFirstRow = db.prepare(`SELECT ${quoteName(column.name)} FROM ${quoteName(rowsTable(table.name))} LIMIT 1`);
   const value = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
-  if (value === undefined || isSameValue(value, column.defaultValue)) return;
+  if (value === undefined) return;
+  if (isSameValue(value, column.defaultValue) && !isRespeltDecimal(db, table, column)) return;
   throw new AppError("schema-invalid", `${table.name}.${column.name} has a default that is not of the column's type`, {
     hint: "Write a text in 'single quotes', and a number as SQLite shows it.",
   });
+}
+
+/** Whether the default is a decimal number that the column stores as a text with another spelling. */
+function isRespeltDecimal(db: Database, table: TableSchema, { name, defaultValue }: Column): boolean {
+  const readDefault = db.prepare("SELECT dflt_value FROM pragma_table_info(?) WHERE name = ?").pluck();
+  const written = (readDefault.get(rowsTable(table.name), name) as string | null)?.replace(/^\+/, "") ?? "";
+  return typeof defaultValue === "string" && /^-?(\.|\d[\d_]*[.e])/i.test(written) && written !== defaultValue;
 }
 
 /**

@@ -12,13 +12,8 @@ concurrency:
 
 jobs:
   check:
-    name: Node.js ${{ matrix.node }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 24]
     env:
       # The S3 client would otherwise ask the cloud's metadata address for credentials.
       AWS_ACCESS_KEY_ID: dummy
@@ -30,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       # Both commands install and build what they need.
       - run: npm run check

@@ -3,7 +3,7 @@
 # This image runs either a regional agent or a router, depending on the container's command. Build it from the
 # repository's root with `docker build -f infra/images/Dockerfile -t patina .`
 
-ARG BASE=docker.io/library/node:24.24.0-bookworm-slim
+ARG BASE=docker.io/library/node:26.15.1-bookworm-slim
 
 FROM $BASE AS build
 WORKDIR /source
@@ -29,6 +29,6 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=20s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:8080/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
 # Node runs under tini, because as PID 1 it would ignore any signal that has no handler. That includes SIGTERM during
-# startup, and the watchdog's SIGABRT. Without Node's flag, a busy agent takes up to 144 MiB more.
+# startup, and the watchdog's SIGABRT. Without Node's flag, a busy agent takes up to 48 MiB more.
 ENTRYPOINT ["tini", "-s", "--", "node", "--max-semi-space-size=16"]
 CMD ["regional/bundle/main.js", "--config", "/etc/patina/patina.toml"]

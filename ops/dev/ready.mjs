@@ -5,21 +5,16 @@
  *   ready.mjs run    the programs only: no test tools are installed, and no types are checked
  *   ready.mjs pack   the files of the npm package; npm calls this after its own install, also from a git URL
  *   ready.mjs        everything, for tests, simulations and benchmarks
- *
- * With `--quick`, a less optimised SQLite will do, which compiles in half the time.
  */
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { isStale } from "./build/bundle.mjs";
 import { leaveGlobalInstall } from "./build/global-install.mjs";
 import { install, isInstalled } from "./build/install.mjs";
-import { prepareSqlite } from "./build/sqlite.mjs";
 import { removeStaleTypes } from "./build/stale-types.mjs";
 import { root, step } from "./build/step.mjs";
 import { takeTurn } from "./build/turn.mjs";
 
-const { values, positionals } = parseArgs({ options: { quick: { type: "boolean" } }, allowPositionals: true });
-const [purpose = "develop"] = positionals;
+const [purpose = "develop"] = process.argv.slice(2);
 const TSC = [process.execPath, "node_modules/typescript/bin/tsc", "-b", "--pretty", "false"];
 const FIX = "Fix the errors above and run it again.";
 
@@ -28,10 +23,7 @@ const withTools = purpose !== "run";
 // An install by npm itself must not start another. Only a global one, and `npm pack` in a fresh clone, arrive here without dependencies.
 const mayInstall = purpose !== "pack" || leaveGlobalInstall(root) || process.env["npm_command"] === "pack";
 if (mayInstall && !isInstalled({ withTools })) await install({ withTools });
-// The compiler uses only one core, so the other steps run beside it.
-const sqlite = prepareSqlite(process.execPath, { isQuick: values.quick });
 if (purpose === "develop") await step("build", TSC, FIX, { isQuietIfQuick: true });
 if (purpose === "pack" && isInstalled({ withTools })) await step("client's types", [...TSC, "packages/client"], FIX);
 if (withTools) removeStaleTypes(join(root, "packages/client"));
 if (isStale()) await step("bundle", [process.execPath, "ops/dev/build/bundle.mjs"], FIX);
-await sqlite;

@@ -91,7 +91,7 @@ const HOUSE_RULES: readonly Held[] = [
     ],
     good: [
       ["packages/replication/src/agent.ts", `import { a } from "@patina/base";\nimport { b } from "./b.js";`],
-      ["packages/gossip/src/need.test.ts", `import fc from "fast-check";\nimport { test } from "vitest";`],
+      ["packages/gossip/src/need.test.ts", `import * as fc from "fast-check";\nimport { test } from "vitest";`],
     ],
   },
   {

@@ -2,27 +2,22 @@
 import { problemResponse } from "@patina/api";
 import { APPS_PAGE_MAX } from "@patina/contract";
 import { Fib, type Route } from "@patina/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { addAppList, firstAfter } from "./app-list.js";
 
 test("a page has the first names after the given one, in whatever order they came", async () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 60 });
-  const property = fc.asyncProperty(
-    names,
-    fc.string({ maxLength: 2 }),
-    fc.integer({ min: 1, max: 8 }),
-    async (...asked) => {
-      const [all, after, count] = asked;
-      const sorted = all.filter((name) => name > after).sort();
-      const map = new Fib();
-      for (const name of all) map.set(name, [route]);
-      expect(await firstAfter(map, after, count)).toEqual(sorted.slice(0, count));
-      const withA = sorted.filter((name) => /a/i.test(name));
-      expect(await firstAfter(map, after, count, "a")).toEqual(withA.slice(0, count));
-    },
-  );
+  const property = fc.property(names, fc.string({ maxLength: 2 }), fc.integer({ min: 1, max: 8 }), async (...asked) => {
+    const [all, after, count] = asked;
+    const sorted = all.filter((name) => name > after).sort();
+    const map = new Fib();
+    for (const name of all) map.set(name, [route]);
+    expect(await firstAfter(map, after, count)).toEqual(sorted.slice(0, count));
+    const withA = sorted.filter((name) => /a/i.test(name));
+    expect(await firstAfter(map, after, count, "a")).toEqual(withA.slice(0, count));
+  });
   await fc.assert(property);
 });
 

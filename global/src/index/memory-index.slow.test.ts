@@ -17,7 +17,7 @@ import { addAuditRoutes } from "./audit-routes.js";
 import { IndexRows } from "./index-rows.js";
 import { IndexLoader } from "./index-loader.js";
 import { RouterStateFiles } from "./memory-index-files.js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const schemaSql = ["010-placements", "020-regions"]
   .map((name) => readFileSync(new URL(`../../schema/${name}.sql`, import.meta.url), "utf8"))
@@ -120,7 +120,7 @@ test("an invalid row is reported once, and the last valid one stays, also after 
   expect(second.memoryIndex.quarantine.size).toBe(0);
 });
 
-test("random rows among valid ones are left out, and every valid one is in the map, however it is loaded", () => {
+test("random rows among valid ones are left out, and every valid one is in the map, however it is loaded", async () => {
   const odd: fc.Arbitrary<RowWrite["values"]> = fc.record({
     app: fc.oneof(
       fc.constantFrom("", ".", "..", "a\nb", "x".repeat(300)),
@@ -151,7 +151,7 @@ test("random rows among valid ones are left out, and every valid one is in the m
     for (const each of values) write(memoryIndex, { table: "placements", values: each, deleted: true });
     expect(memoryIndex.quarantine.size).toBe(0);
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 test("an invalid entry in the file of quarantined rows costs only that entry, and a damaged file no start", async () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { root, step } from "./step.mjs";
 
 const HINT = "The npm registry must be reachable; `npm config get registry` says which one is used.";
-/** No package needs its install script: sqlite.mjs compiles SQLite where that is necessary. */
+/** No package needs its install script, because SQLite is prebuilt. */
 const NPM_CI = ["npm", "ci", "--ignore-scripts", "--no-dry-run", "--no-audit", "--no-fund", "--loglevel=error"];
 
 export async function install({ withTools }) {

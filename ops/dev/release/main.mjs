@@ -1,6 +1,6 @@
 /**
  * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root,
- * debootstrap, dpkg-dev, lintian, Podman and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
+ * debootstrap, dpkg-dev, lintian, Podman and QEMU. A Node release, such as `26.0.0`, is a step that runs the tour on it.
  *
  * `--node FILE` names Node's own archive for one processor, which then replaces the pinned copy in the packages.
  */
@@ -10,7 +10,7 @@ import { delimiter, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { layOutDebian, packDebian } from "./debian.mjs";
 import { openNodeArchive } from "./node-archive.mjs";
-import { NODES, PACKAGED_NODE, pinnedNode, prepareNode } from "./nodes.mjs";
+import { fetchNode, NODES, PACKAGED_NODE, pinnedNode } from "./nodes.mjs";
 import { CHECKSUMS, packArchive, packClient, packNpm, writeChecksums } from "./packages.mjs";
 import { out, RELEASE_TESTS, root, run, say } from "./run.mjs";
 import { tryArchive } from "./try-archive.mjs";
@@ -22,6 +22,8 @@ import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-
 import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 
 const PROCESSORS = ["x64", "arm64"];
+/** Node.js needs this package, which a bare Debian lacks. */
+const NODE_LIBRARY = "libatomic1";
 /** The Node.js for the packages, by processor. */
 const nodes = new Map();
 const nodesDir = mkdtempSync(join(tmpdir(), "patina-nodes-"));
@@ -48,13 +50,13 @@ const STEPS = new Map([
   ["image", (dir) => tryImage(debian("bookworm"), nodeFor(process.arch).dir, dir)],
 ]);
 
-async function tour(release) {
-  const node = join(await prepareNode(release), "bin/node");
+function tour(release) {
+  const node = join(fetchNode(release), "bin/node");
   run(node, ["ops/cli/bin/patina.js", "tour"]);
   say(`ok   the tour on Node ${run(node, ["--version"])}`);
 }
 
-/** `npm test` runs on this computer's Node. The packages bring another one, with another SQLite. */
+/** `npm test` runs on this computer's Node. The packages bring another one. */
 function runTests() {
   const bin = join(nodeFor(process.arch).dir, "bin");
   const env = { PATH: bin + delimiter + process.env["PATH"] };
@@ -95,9 +97,9 @@ function debianTree() {
 
 /** Returns a directory with a bare Debian and these packages. The next run uses it again. */
 function debian(name, packages = "passwd") {
-  const bare = join(out, name);
+  const bare = join(out, `${name}+${NODE_LIBRARY}`);
   if (!existsSync(bare)) {
-    run("debootstrap", ["--variant=minbase", `--include=${packages}`, "bookworm", `${bare}.new`]);
+    run("debootstrap", ["--variant=minbase", `--include=${packages},${NODE_LIBRARY}`, "bookworm", `${bare}.new`]);
     renameSync(`${bare}.new`, bare);
   }
   return bare;

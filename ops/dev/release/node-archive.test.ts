@@ -18,7 +18,7 @@ function elf(machine: number, loader = "/lib64/ld-linux-x86-64.so.2"): Buffer {
 const [X64, ARM64] = [elf(62), elf(183)];
 
 /** Packs an archive with the layout of those from nodejs.org, and returns its name. */
-function archiveOf(name: string, program: Buffer | undefined, major = 24): string {
+function archiveOf(name: string, program: Buffer | undefined, major = 26): string {
   const parts = Object.entries({ MAJOR: major, MINOR: 30, PATCH: 1 });
   const header = parts.map(([part, value]) => `#define NODE_${part}_VERSION ${value}\n`).join("");
   const files = { "bin/node": program, LICENSE: "", "include/node/node_version.h": header };
@@ -38,7 +38,7 @@ function release(...args: string[]): { status: number | null; stderr: string } {
 
 describe("an archive of Node.js", needs("tar", "gzip"), () => {
   test("is identified by its contents, and not by its name", () => {
-    const file = join(dir, archiveOf("node-v24.1.0-linux-x64", ARM64));
+    const file = join(dir, archiveOf("node-v26.1.0-linux-x64", ARM64));
     const script = `import { openNodeArchive } from "${new URL("node-archive.mjs", import.meta.url).href}";
       process.stdout.write(JSON.stringify(openNodeArchive(...process.argv.slice(1))));`;
     const args = ["--input-type=module", "-e", script, file, join(dir, "opened")];
@@ -46,8 +46,8 @@ describe("an archive of Node.js", needs("tar", "gzip"), () => {
     expect(JSON.parse(execFileSync(process.execPath, args, { encoding: "utf8" }))).toEqual({
       dir: join(dir, "opened"),
       arch: "arm64",
-      version: "24.30.1",
-      origin: `node-v24.1.0-linux-x64.tar.gz with the SHA-256 checksum ${sha256}`,
+      version: "26.30.1",
+      origin: `node-v26.1.0-linux-x64.tar.gz with the SHA-256 checksum ${sha256}`,
     });
     expect(readFileSync(join(dir, "opened/bin/node"))).toEqual(ARM64);
   });
@@ -64,7 +64,7 @@ describe("an archive of Node.js", needs("tar", "gzip"), () => {
     ["is not a build for Linux", () => [archiveOf("darwin", Buffer.from("\xcf\xfa\xed\xfe", "latin1"))]],
     ["with glibc", () => [archiveOf("musl", elf(62, "/lib/ld-musl-x86_64.so.1"))]],
     ["on x64 or arm64", () => [archiveOf("s390x", elf(22))]],
-    ["has Node.js 22.30.1, but the packages need version 24", () => [archiveOf("old", X64, 22)]],
+    ["has Node.js 24.30.1, but the packages need version 26", () => [archiveOf("old", X64, 24)]],
     ["two archives for x64", () => [archiveOf("first", X64), archiveOf("second", X64)]],
     ["also need Node.js for arm64", () => [archiveOf("only", X64)]],
   ])("is refused before anything is built: %s", (reason, files) => {

@@ -7,7 +7,8 @@
  */
 import { join } from "node:path";
 import { takeTurn } from "../build/turn.mjs";
-import { fetchNode, KIND, LEGACY_NODE, PACKAGED_NODE, prepareNode } from "./nodes.mjs";
+import { prepareLegacySqlite } from "./legacy-sqlite.mjs";
+import { fetchNode, KIND, LEGACY_NODE, PACKAGED_NODE } from "./nodes.mjs";
 import { out, root, run } from "./run.mjs";
 
 const OWN = "";
@@ -16,7 +17,9 @@ async function binOf(choice) {
   if (choice === "own") return OWN;
   if (choice === "legacy") {
     await takeTurn(root); // Two compiles would share one directory.
-    return join(await prepareNode(LEGACY_NODE), "bin");
+    const node = fetchNode(LEGACY_NODE);
+    await prepareLegacySqlite(node);
+    return join(node, "bin");
   }
   if (choice !== "packaged") throw new Error(`PATINA_TEST_NODE must be "packaged" or "own", not "${choice}".`);
   if (!(KIND in PACKAGED_NODE.checksums)) {
@@ -25,7 +28,7 @@ async function binOf(choice) {
   }
   try {
     const bin = join(fetchNode(PACKAGED_NODE.version), "bin");
-    run(join(bin, "node"), ["--version"]); // It needs glibc.
+    run(join(bin, "node"), ["--version"]); // It needs glibc and libatomic.
     return bin;
   } catch (cause) {
     const remedy = `To download it again, delete ${out}/node-*. To use your own Node.js, set PATINA_TEST_NODE=own.`;

@@ -2,15 +2,11 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { prepareSqlite } from "../build/sqlite.mjs";
 import { out, run } from "./run.mjs";
 
-/**
- * From the oldest supported release to the newest. The AWS SDK is pinned to a version that supports Node.js 20. Versions
- * published after the first week of January 2027 require Node.js 22, so taking their fixes means dropping Node.js 20.
- */
-export const NODES = ["20.19.0", "22", "24", "26"];
-/** Releases before 0.6.0 were tested on this version, and reset new connections on Node.js 24. */
+/** The oldest supported release, and the newest. */
+export const NODES = ["26.0.0", "latest"];
+/** Releases before 0.6.0 were tested on this version, and reset new connections on later ones. */
 export const LEGACY_NODE = "20.20.2";
 /**
  * The Node.js of the slow tests, the proofs and the benchmarks, and of packages that are built without `--node`. A
@@ -21,20 +17,13 @@ export const LEGACY_NODE = "20.20.2";
  * 3. Run `npm run release -- tests` and `npm run test:slow`.
  */
 export const PACKAGED_NODE = {
-  version: "24.24.0",
+  version: "26.15.1",
   checksums: {
-    "linux-x64": "sha512-xYN4A7XAcYxmqIBttSk7fqc+bJzsZoID7vOkRt0Q15P21Sjc9NdoOQWk94YYs8LQNaCUhN7P0Kz0quC7Q6+/TA==",
-    "linux-arm64": "sha512-pxQg6NSyNSbDkc/kp1M+AiVWL5piml+GwA7qVlho/cwdJ/7EHbxWGlyM4rnaDtsSN6opRIRQb3mt0tzoslDotQ==",
+    "linux-x64": "sha512-82fwYN3CqtVzekJVN9X42nvUc15qwR7kfgT0+njmxH/edUbwyqicOE+8pZ0CMxFqb1lZRi6kUjpoN7JQ5fkmLQ==",
+    "linux-arm64": "sha512-NK7EaNKQmgpHGI3bk48eZsXdgLUlg5Bj3kFw0xZqdDcNnZqlIZzcmUeR9NmMTIanFSIpVzrcTi9zOzfdFoyxFQ==",
   },
 };
 export const KIND = `${process.platform}-${process.arch}`;
-
-/** Returns the directory of this release, after compiling SQLite for it if that is necessary. */
-export async function prepareNode(release) {
-  const node = fetchNode(release);
-  await prepareSqlite(join(node, "bin/node"), { nodeDir: node });
-  return node;
-}
 
 /** Returns the directory of this release for this computer. */
 export function fetchNode(release) {

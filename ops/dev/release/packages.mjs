@@ -36,13 +36,14 @@ export function packClient(dir) {
     cpSync(join(client, "dist", name), join(dir, name));
   cpSync(join(client, "README.md"), join(dir, "README.md"));
   cpSync(join(root, "LICENSE"), join(dir, "LICENSE"));
-  const { license, engines } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const { license } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const manifest = {
     name: "@patina/client",
     version,
     description: "The TypeScript client for Patina, a multi-region service discovery system.",
     license,
-    engines,
+    // The client runs inside its users' programs, which must not have to change their runtime for it.
+    engines: { node: ">=20.19" },
     type: "module",
     types: "./index.d.ts",
     exports: { ".": { types: "./index.d.ts", default: "./index.js" }, "./package.json": "./package.json" },

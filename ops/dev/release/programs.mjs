@@ -4,9 +4,8 @@ import { join } from "node:path";
 import { run } from "./run.mjs";
 
 export const SQLITE_BINARIES = "node_modules/better-sqlite3/prebuilds";
-/** Parts of the npm package that no program loads. The bundled Node uses the prebuilt SQLite, so nothing is ever compiled. */
+/** Parts of the npm package that no program loads. SQLite is prebuilt, so nothing is ever compiled. */
 const UNUSED = [
-  "native",
   ...["deps", "src", "binding.gyp"].map((name) => `node_modules/better-sqlite3/${name}`),
   ...["node-addon-api", "pino/bin.js", "pino/index.html"].map((name) => `node_modules/${name}`),
   ...["dist-types", "test", "benchmarks", ".*"].map((name) => `node_modules/*/${name}`),

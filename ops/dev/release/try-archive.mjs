@@ -26,7 +26,7 @@ export async function tryArchive(archive) {
   };
   try {
     assert.equal((await host.attempt("command -v node patina")).stdout, "");
-    await host.run(`cp ${hosts.share(archive)} .\n${install}`);
+    await host.run(`apt-get install -y libatomic1\ncp ${hosts.share(archive)} .\n${install}`);
     await host.run(String.raw`mkdir /srv/services && printf 'name = "web"\nport = 8080\n' >/srv/services/web.toml
       mkdir /var/lib/patina-checkpoints
       patina fleet init iad --standalone --checkpoints file:///var/lib/patina-checkpoints

@@ -1,6 +1,6 @@
 /**
  * Runs one agent from the archive for arm64 under QEMU. It needs Linux 6.7, where a user namespace can have its own list of emulators, and Debian's
- * qemu-user, libc6-arm64-cross and libstdc++6-arm64-cross.
+ * qemu-user, libc6-arm64-cross, libatomic1-arm64-cross and libstdc++6-arm64-cross.
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /** Runs the tour and the release's tests on a Linux that lacks what macOS lacks. The programs that remain are still GNU's, not BSD's. */
-import { existsSync, mkdirSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RELEASE_TESTS, root, run, say } from "./run.mjs";
@@ -25,16 +25,7 @@ export function tryLikeMacos(dir) {
   const preload = fileURLToPath(new URL("like-macos.cjs", import.meta.url));
   const env = [`PATH=${bin}`, `TMPDIR=${tmp}`, `NODE_OPTIONS=--require=${preload}`, "NO_COLOR=1"];
   const like = (...args) => run("unshare", ["--net", "sh", "-c", ONE_ADDRESS, "sh", "env", ...env, "node", ...args]);
-  // A Mac with an old Node would have compiled SQLite under its own name.
-  const kind = `${process.arch}-${process.versions.modules}`;
-  const compiled = join(root, "native", `darwin-${kind}`);
-  mkdirSync(join(root, "native"), { recursive: true });
-  symlinkSync(`linux-${kind}`, compiled);
-  try {
-    like(join(root, "ops/cli/bin/patina.js"), "tour");
-    const printed = like(...RELEASE_TESTS);
-    say(`ok   the tour and the tests, as on macOS: ${printed.split("\n").at(-1)}`);
-  } finally {
-    rmSync(compiled);
-  }
+  like(join(root, "ops/cli/bin/patina.js"), "tour");
+  const printed = like(...RELEASE_TESTS);
+  say(`ok   the tour and the tests, as on macOS: ${printed.split("\n").at(-1)}`);
 }

@@ -25,7 +25,7 @@ const HOUSES = ["packages", "regional", "global", "ops"];
 const SKIPPED = new Set(["node_modules", "dist"]);
 
 export function parse(path: string, text: string): Source {
-  const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true);
+  const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2025, true);
   const [house = "", name = ""] = path.split("/");
   const unit = house === "packages" ? name : house === "ops" ? `ops/${name}` : house;
   return { path, unit, isTest: path.endsWith(".test.ts") || path.includes("/testing/"), text, file };

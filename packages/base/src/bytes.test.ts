@@ -1,5 +1,5 @@
 /** Reader and writer: documented encodings, round trips, and safety against malformed bytes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteWriter } from "./byte-writer.js";
 import { ByteReader, MalformedError } from "./bytes.js";
@@ -9,7 +9,7 @@ const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 
 describe("round trips", () => {
-  test("reads fields of every kind as they were written", () => {
+  test("reads fields of every kind as they were written", async () => {
     const fields = fc.record({
       u8: fc.nat(255),
       u32: fc.nat(0xffff_ffff),
@@ -21,7 +21,7 @@ describe("round trips", () => {
       text: fc.string({ unit: "grapheme", maxLength: 60 }),
       hex: fc.uint8Array({ maxLength: 8 }).map(hexOf),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (it) => {
         const writer = new ByteWriter(1).u8(it.u8).u32(it.u32).u64(it.u64).i64(it.i64).f64(it.f64).varint(it.varint);
         const bytes = writer.bytes(it.bytes).text(it.text).hex(it.hex).raw(it.bytes).done();
@@ -84,8 +84,8 @@ describe("malformed bytes", () => {
     (it) => it.count(5),
   ];
 
-  test("any read of any bytes returns a value or throws MalformedError, and never goes past the end", () => {
-    fc.assert(
+  test("any read of any bytes returns a value or throws MalformedError, and never goes past the end", async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 40 }),
         fc.array(fc.nat(reads.length - 1), { maxLength: 20 }),
@@ -125,8 +125,8 @@ describe("UTF-8", () => {
     .array(fc.oneof(fc.nat(0x7f), fc.nat(0xffff)), { maxLength: 200 })
     .map((units) => String.fromCharCode(...units));
 
-  test("encodes any text like the platform, with lone surrogates", () => {
-    fc.assert(
+  test("encodes any text like the platform, with lone surrogates", async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         const expected = new Uint8Array(Buffer.from(text, "utf8"));
         const bytes = new Uint8Array(text.length * UTF8_UNIT_BYTES_MAX);
@@ -137,9 +137,9 @@ describe("UTF-8", () => {
     );
   });
 
-  test("decodes valid bytes like the platform, and other bytes to valid text", () => {
+  test("decodes valid bytes like the platform, and other bytes to valid text", async () => {
     const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, fc.uint8Array({ maxLength: 30 }), (text, raw) => {
         const valid = new Uint8Array(Buffer.from(text, "utf8"));
         expect(utf8Read(valid)).toBe(decoder.decode(valid));

@@ -1,6 +1,6 @@
 /** Values, changes, ranges and version vectors: round trips, documented bytes, and refusal of forged ones. */
 import { FUZZ_TEST, searchOf } from "./testing/fuzz.js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteWriter } from "./byte-writer.js";
 import { ByteReader, MalformedError } from "./bytes.js";
@@ -40,8 +40,8 @@ const change: fc.Arbitrary<Change> = fc.record({
 });
 
 describe("round trips", () => {
-  test("a value keeps its type, so 1, 1.0, '1' and the byte 1 stay distinct", () => {
-    fc.assert(
+  test("a value keeps its type, so 1, 1.0, '1' and the byte 1 stay distinct", async () => {
+    await fc.assert(
       fc.property(value, (it) => {
         const reader = new ByteReader(new ByteWriter().u8(0).raw(written(it)).done());
         reader.u8();
@@ -62,8 +62,8 @@ describe("round trips", () => {
     expect(sizes).toEqual([2, 2, 2, 6, 9, 9, 9]);
   });
 
-  test("a change is never larger than changeBytes says", () => {
-    fc.assert(
+  test("a change is never larger than changeBytes says", async () => {
+    await fc.assert(
       fc.property(change, (it) => {
         const writer = new ByteWriter();
         writeChange(writer, it);
@@ -76,8 +76,8 @@ describe("round trips", () => {
     expect(hexOf(golden)).toBe(`${"ab".repeat(24)}ac0200000000000000050000000000000007` + "020908");
   });
 
-  test("ranges and version vectors", () => {
-    fc.assert(
+  test("ranges and version vectors", async () => {
+    await fc.assert(
       fc.property(ranges, holdings, (versions, held) => {
         const writer = new ByteWriter();
         writeRanges(writer, versions);
@@ -109,7 +109,7 @@ describe("round trips", () => {
 });
 
 describe("forged bytes", () => {
-  test("random, truncated and changed bytes only throw MalformedError", FUZZ_TEST, () => {
+  test("random, truncated and changed bytes only throw MalformedError", FUZZ_TEST, async () => {
     const valid = fc.tuple(change, holdings, value, ranges).map(([aChange, held, aValue, versions]) => {
       const writer = new ByteWriter();
       writeChange(writer, aChange);
@@ -122,7 +122,7 @@ describe("forged bytes", () => {
       mutated[at % mutated.length] = byte;
       return byte % 2 === 0 ? mutated : bytes.slice(0, at % bytes.length);
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 80 }), cut), (raw) => {
         const reader = new ByteReader(raw);
         const decoders = [
@@ -183,8 +183,8 @@ describe("forged bytes", () => {
 });
 
 describe("version vectors", () => {
-  test("adding versions gives their union, in any order", () => {
-    fc.assert(
+  test("adding versions gives their union, in any order", async () => {
+    await fc.assert(
       fc.property(fc.array(ranges, { maxLength: 6 }), fc.integer({ min: 1, max: 220 }), (steps, version) => {
         let held: Holding = NO_HOLDING;
         let model = Ranges.empty;

@@ -1,5 +1,5 @@
 /** The table that is kept up always agrees with holdings that are computed anew. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeldTable } from "./held-versions.js";
 import { withVersions, type Holding, NO_HOLDING } from "./holding.js";
@@ -9,8 +9,8 @@ import { Ranges } from "./ranges.js";
 const originOf = (n: number): string => String(n >> 1).repeat(32) + String(n & 1).repeat(16);
 const step = fc.record({ origin: fc.nat(7).map(originOf), version: fc.nat(9), isAsked: fc.boolean() });
 
-test("hashes, counts, copies and the list of changes follow any changes, rollbacks to nothing included", () => {
-  fc.assert(
+test("hashes, counts, copies and the list of changes follow any changes, rollbacks to nothing included", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const [table, model] = [new HeldTable(), new Map<string, Holding>()];
       let last = { mark: table.revision, copy: table.all(), entries: [...model] };

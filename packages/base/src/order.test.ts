@@ -1,5 +1,5 @@
 /** Clocks only move forward, stamps have a total order, and random numbers follow from their seed. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hash32, rendezvous } from "./hash.js";
 import { HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
@@ -8,13 +8,13 @@ import { Rng } from "./rng.js";
 import { compareStamps, type Stamp } from "./stamp.js";
 
 describe("hybrid logical clock", () => {
-  test("every timestamp is later than all issued or observed ones, whatever the wall clock does", () => {
+  test("every timestamp is later than all issued or observed ones, whatever the wall clock does", async () => {
     const step = fc.oneof(
       fc.record({ tickAt: fc.nat(2 ** 44) }),
       fc.record({ observed: fc.bigInt(0n, 1n << 60n) }),
       fc.record({ restart: fc.constant(true) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let clock = new HlcClock();
         let last = -1n;
@@ -57,8 +57,8 @@ describe("stamps", () => {
   });
   const sign = (a: Stamp, b: Stamp): number => Math.sign(compareStamps(a, b));
 
-  test("have a total order, and are equal only for the same state", () => {
-    fc.assert(
+  test("have a total order, and are equal only for the same state", async () => {
+    await fc.assert(
       fc.property(stamp, stamp, stamp, (a, b, c) => {
         expect(sign(a, b)).toBe(-sign(b, a) + 0);
         expect(sign(a, b) === 0).toBe(
@@ -98,8 +98,8 @@ describe("seeded random numbers", () => {
     expect([a.u32(), a.u32()]).toEqual([b.u32(), b.u32()]);
   });
 
-  test("stay in their bounds; shuffle keeps every item; pick returns undefined for an empty list", () => {
-    fc.assert(
+  test("stay in their bounds; shuffle keeps every item; pick returns undefined for an empty list", async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 1000 }), fc.array(fc.nat(50)), (seed, bound, items) => {
         const rng = new Rng(seed);
         for (let i = 0; i < 20; i++) {
@@ -129,8 +129,8 @@ describe("seeded random numbers", () => {
 describe("rendezvous hashing", () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 8 }), { minLength: 1, maxLength: 12 });
 
-  test("gives every caller the same order, and removing a candidate moves no other", () => {
-    fc.assert(
+  test("gives every caller the same order, and removing a candidate moves no other", async () => {
+    await fc.assert(
       fc.property(fc.string(), names, fc.nat(), (key, all, at) => {
         const order = rendezvous(key, all);
         expect(rendezvous(key, all.toReversed())).toEqual(order);

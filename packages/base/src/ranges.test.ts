@@ -1,5 +1,5 @@
 /** Ranges behave like a plain set of integers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Range, Ranges } from "./ranges.js";
 
@@ -24,8 +24,8 @@ function listed(ranges: Ranges): number[] {
 const sorted = (numbers: Iterable<number>): number[] => [...numbers].sort((a, b) => a - b);
 
 describe("compared with a set", () => {
-  test("any spans become sorted, disjoint spans with the same integers", () => {
-    fc.assert(
+  test("any spans become sorted, disjoint spans with the same integers", async () => {
+    await fc.assert(
       fc.property(spans, (from) => {
         const ranges = Ranges.from(from);
         expect(listed(ranges)).toEqual(sorted(setOf(from)));
@@ -40,8 +40,8 @@ describe("compared with a set", () => {
     );
   });
 
-  test("union, subtract and intersect give the same results", () => {
-    fc.assert(
+  test("union, subtract and intersect give the same results", async () => {
+    await fc.assert(
       fc.property(spans, spans, (left, right) => {
         const [a, b] = [setOf(left), setOf(right)];
         const [ra, rb] = [Ranges.from(left), Ranges.from(right)];
@@ -54,8 +54,8 @@ describe("compared with a set", () => {
     );
   });
 
-  test("has, take and the text form give the same results", () => {
-    fc.assert(
+  test("has, take and the text form give the same results", async () => {
+    await fc.assert(
       fc.property(spans, fc.integer({ min: 0, max: MAX + 10 }), (from, n) => {
         const [set, ranges] = [setOf(from), Ranges.from(from)];
         expect(ranges.has(n)).toBe(set.has(n));

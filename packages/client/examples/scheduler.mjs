@@ -47,7 +47,8 @@ function change(write) {
   return (lastChange = lastChange.then(async () => {
     for (let attempt = 1; ; attempt++) {
       try {
-        return void (await write());
+        await write();
+        return;
       } catch (error) {
         const isTemporary = error instanceof PatinaError && (error.retryable || error.code === "outcome-unknown");
         if (!isTemporary || attempt === ATTEMPTS_MAX) throw error;

@@ -1,5 +1,5 @@
 /** The endpoints of an app, from the regions' answers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isIpv6, parseAddress } from "./address.js";
 import { defaultEndpointRules } from "./endpoint-rules.js";
@@ -80,10 +80,10 @@ describe("an address", () => {
     expect(parseAddress(text)).toBeUndefined();
   });
 
-  test("of IPv6 is recognized in every spelling", () => {
+  test("of IPv6 is recognized in every spelling", async () => {
     const property = fc.property(fc.ipV6(), (host) => {
       expect([host, isIpv6(host), isIpv6(`${host}:g`)]).toEqual([host, true, false]);
     });
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 });

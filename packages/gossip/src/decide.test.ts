@@ -12,7 +12,7 @@ import {
   Ranges,
   Rng,
 } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { AntiEntropy } from "./anti-entropy.js";
 import { Broadcast, packChanges } from "./broadcast.js";
@@ -35,8 +35,8 @@ const change = (version: number, bytes = 10): Change => {
 };
 
 describe("missing versions", () => {
-  test("requests each version that the peer has and we lack exactly once, within the limit, unless it is on its way", () => {
-    fc.assert(
+  test("requests each version that the peer has and we lack exactly once, within the limit, unless it is on its way", async () => {
+    await fc.assert(
       fc.property(holdings, holdings, holdings, fc.integer({ min: 1, max: 30 }), (mine, theirs, coming, max) => {
         const skip = (origin: OriginId): Ranges => of(coming, origin);
         const need = versionsToRequest(mine, theirs, max, skip);
@@ -56,8 +56,8 @@ describe("missing versions", () => {
     );
   });
 
-  test("repeated rounds make both sides equal, and canHelp tells when they are", () => {
-    fc.assert(
+  test("repeated rounds make both sides equal, and canHelp tells when they are", async () => {
+    await fc.assert(
       fc.property(holdings, holdings, (left, right) => {
         for (let round = 0; round < 200; round++) {
           const [toLeft, toRight] = [versionsToRequest(left, right, 7, none), versionsToRequest(right, left, 7, none)];
@@ -111,12 +111,12 @@ describe("broadcast", () => {
     ).toEqual([3]);
   });
 
-  test("sends every change once and in order, with at most one pending timer", () => {
+  test("sends every change once and in order, with at most one pending timer", async () => {
     const step = fc.oneof(
       fc.record({ sizes: fc.array(fc.nat(400), { maxLength: 4 }) }),
       fc.record({ wake: fc.constant(true) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const broadcast = new Broadcast(config);
         const sent: Change[] = [];
@@ -142,8 +142,8 @@ describe("broadcast", () => {
     );
   });
 
-  test("fills frames up to the size limit, with at least one change each", () => {
-    fc.assert(
+  test("fills frames up to the size limit, with at least one change each", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(900), { maxLength: 30 }), (sizes) => {
         const changes = sizes.map((size, i) => change(i + 1, size));
         const frames = packChanges(changes, config.frameBytesMax);

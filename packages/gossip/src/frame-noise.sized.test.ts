@@ -4,7 +4,7 @@
  */
 import { HLC_MAX, MalformedError, must, type Range, Ranges, Rng } from "@patina/base";
 import { FUZZ_TEST, mutateBytes, randomBytes, searchOf, sized, weightMax, weightOf } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defaultGossipConfig, testGossipConfig } from "./config.js";
 import { decodeFrame, encodeFrame } from "./frame-codec.js";
@@ -105,8 +105,8 @@ const GENERATORS: { readonly [Kind in Frame["kind"]]: fc.Arbitrary<Extract<Frame
 };
 const frame = fc.oneof(...Object.values<fc.Arbitrary<Frame>>(GENERATORS));
 
-test("decodes every frame as it was encoded", FUZZ_TEST, () => {
-  fc.assert(
+test("decodes every frame as it was encoded", FUZZ_TEST, async () => {
+  await fc.assert(
     fc.property(frame, (it) => {
       expect(decodeFrame(encodeFrame(it), defaultGossipConfig)).toEqual(it);
     }),
@@ -114,7 +114,7 @@ test("decodes every frame as it was encoded", FUZZ_TEST, () => {
   );
 });
 
-test("random, truncated, changed and extended bytes throw MalformedError or decode as a frame", FUZZ_TEST, () => {
+test("random, truncated, changed and extended bytes throw MalformedError or decode as a frame", FUZZ_TEST, async () => {
   const broken = fc.tuple(frame, fc.nat(), fc.nat(255), fc.nat(2)).map(([it, at, byte, how]) => {
     const bytes = encodeFrame(it);
     if (how === 0) return bytes.slice(0, at % bytes.length);
@@ -122,7 +122,7 @@ test("random, truncated, changed and extended bytes throw MalformedError or deco
     bytes[at % bytes.length] = byte;
     return bytes;
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(broken, fc.uint8Array({ maxLength: 60 })), (bytes) => {
       try {
         decodeFrame(bytes, testGossipConfig);
@@ -134,23 +134,27 @@ test("random, truncated, changed and extended bytes throw MalformedError or deco
   );
 });
 
-test(`${CASES} broken frames only ever throw MalformedError, and never become more than they were`, FUZZ_TEST, () => {
-  const { seed } = searchOf(CASES);
-  const [rng, valid] = [new Rng(seed), fc.sample(frame, { seed, numRuns: CASES / 100 }).map(encodeFrame)];
-  let refused = 0;
-  for (let i = 0; i < CASES; i++) {
-    const bytes = i % 4 === 0 ? randomBytes(80, rng) : mutateBytes(must(rng.pick(valid), "a frame"), rng);
-    try {
-      const decoded = decodeFrame(bytes, defaultGossipConfig);
-      if (weightOf(decoded) > weightMax(bytes)) throw new Error(`${bytes.length} bytes became ${weightOf(decoded)}`);
-      if (decoded.kind === "unknown") continue;
-      // Whatever decodes as a frame must encode and decode to the same frame.
-      expect(decodeFrame(encodeFrame(decoded), defaultGossipConfig)).toEqual(decoded);
-    } catch (thrown) {
-      if (!(thrown instanceof MalformedError)) throw thrown;
-      refused++;
+test(
+  `${CASES} broken frames only ever throw MalformedError, and never become more than they were`,
+  FUZZ_TEST,
+  async () => {
+    const { seed } = searchOf(CASES);
+    const [rng, valid] = [new Rng(seed), (await fc.sample(frame, { seed, numRuns: CASES / 100 })).map(encodeFrame)];
+    let refused = 0;
+    for (let i = 0; i < CASES; i++) {
+      const bytes = i % 4 === 0 ? randomBytes(80, rng) : mutateBytes(must(rng.pick(valid), "a frame"), rng);
+      try {
+        const decoded = decodeFrame(bytes, defaultGossipConfig);
+        if (weightOf(decoded) > weightMax(bytes)) throw new Error(`${bytes.length} bytes became ${weightOf(decoded)}`);
+        if (decoded.kind === "unknown") continue;
+        // Whatever decodes as a frame must encode and decode to the same frame.
+        expect(decodeFrame(encodeFrame(decoded), defaultGossipConfig)).toEqual(decoded);
+      } catch (thrown) {
+        if (!(thrown instanceof MalformedError)) throw thrown;
+        refused++;
+      }
     }
-  }
-  expect(refused).toBeGreaterThan(CASES / 2);
-  expect(refused).toBeLessThan(CASES);
-});
+    expect(refused).toBeGreaterThan(CASES / 2);
+    expect(refused).toBeLessThan(CASES);
+  },
+);

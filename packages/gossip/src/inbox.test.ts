@@ -2,7 +2,7 @@
  * The inbox releases each origin's changes in order and exactly once, whatever order they arrive in, and is bounded.
  */
 import { type Change, changeBytes, type Holding, withVersions, NO_HOLDING, type OriginId, Ranges } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
 import { Inbox } from "./inbox.js";
@@ -154,7 +154,7 @@ describe("order", () => {
     expect(named(inbox.takeReady(held(["a", 1]), 50, LATEST).arrivals)).toEqual(["a2"]);
   });
 
-  test("releases each origin's gap-free prefix in order and once, for any arrival order with duplicates", () => {
+  test("releases each origin's gap-free prefix in order and once, for any arrival order with duplicates", async () => {
     const origins = ["a", "b", "c"];
     const versions = 12;
     const item = fc.record({
@@ -164,7 +164,7 @@ describe("order", () => {
       take: fc.boolean(),
       slice: fc.integer({ min: 1, max: 200 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(item, { maxLength: 150 }), (items) => {
         const inbox = new Inbox(defaultGossipConfig);
         const holdings = new Map<OriginId, Holding>();

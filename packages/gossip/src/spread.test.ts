@@ -3,7 +3,7 @@
  * inbox.
  */
 import { type Change, hash32, type NodeId, type Now, Ranges } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RateLimit } from "./rate-limit.js";
 import { defaultGossipConfig as config } from "./config.js";
@@ -159,8 +159,8 @@ test("relays no version twice while it is remembered", () => {
   expect(relayed.takeNew([change(4), change(1)]).map(({ version }) => version)).toEqual([1]);
 });
 
-test("rate limit: never exceeds the rate plus one burst, and always recovers", () => {
-  fc.assert(
+test("rate limit: never exceeds the rate plus one burst, and always recovers", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(500), fc.integer({ min: 1, max: 900 })), { maxLength: 80 }), (spends) => {
       const budget = new RateLimit(1000, 1000);
       let [ms, spent] = [0, 0];

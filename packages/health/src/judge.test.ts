@@ -1,5 +1,5 @@
 /** What the judge finds, in which order, and which findings it shows as one. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { REGION_WIDE } from "./agent-findings.js";
 import { appStateOf, tallyOf } from "./app-states.js";
@@ -144,7 +144,7 @@ test("every finding has an impact, and a remedy without a placeholder", () => {
   }
 });
 
-test("no finding is lost or goes below a milder one", () => {
+test("no finding is lost or goes below a milder one", async () => {
   const name = fc.constantFrom(...(Object.keys(KINDS) as FindingName[]));
   const agents = fc.array(fc.tuple(name, fc.constantFrom("syd", "iad", "x")), { maxLength: 30 });
   const property = fc.property(agents, fc.boolean(), (said, isLost) => {
@@ -160,7 +160,7 @@ test("no finding is lost or goes below a milder one", () => {
       for (const effect of effects)
         expect(SEVERITIES.indexOf(effect.severity)).toBeGreaterThanOrEqual(SEVERITIES.indexOf(severity));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each([

@@ -1,5 +1,5 @@
 /** CSV texts, cut at any position: each record is read on its own, however the others are broken. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type CsvRecord, csvRecords, LINE_BYTES_MAX, RECORD_BYTES_MAX } from "./csv-records.js";
 
@@ -21,7 +21,7 @@ test("reads fields with quotes, delimiters and line ends of any kind", async () 
   const cuts = fc.array(fc.nat(), { maxLength: 6 });
   const field = fc.string({ unit: fc.constantFrom("a", "ü", ",", '"', "\n", "\r\n", " ", ";"), maxLength: 6 });
   const end = fc.constantFrom("\n", "\r\n", "\r");
-  const property = fc.asyncProperty(fc.array(fc.tuple(field, field, end), { maxLength: 6 }), cuts, async (rows, at) => {
+  const property = fc.property(fc.array(fc.tuple(field, field, end), { maxLength: 6 }), cuts, async (rows, at) => {
     const quoted = (text: string): string => `"${text.replaceAll('"', '""')}"`;
     const text = rows.map(([a, b, lineEnd]) => `${quoted(a)},${quoted(b)}${lineEnd}`).join("");
     const records = await read(`x,y\n${text}`, at);
@@ -34,7 +34,7 @@ test("reads fields with quotes, delimiters and line ends of any kind", async () 
 test("a broken record is returned as it was, and takes no other record with it", async () => {
   const broken = fc.constantFrom('1,"open', '1,"open ""', '1,5" pipe', '"1"x,2', '1,"a" ,2');
   const row = fc.oneof(fc.constantFrom("1,2", '1,"2"', "3,ü"), broken);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(row, { maxLength: 12 }),
     fc.array(fc.nat(), { maxLength: 6 }),
     async (rows, cuts) => {

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { parseExactly } from "@patina/api";
 import { asAppError, must } from "@patina/base";
 import { parseSchema } from "@patina/database";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { jsonObjects } from "./json-objects.js";
 import { type ReadFlags, withFile } from "./source.js";
@@ -137,7 +137,7 @@ test("containers of Docker and Podman become machines", async () => {
 test("any objects are cut out of their document, wherever its pieces end", async () => {
   const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue({ stringUnit: "grapheme" })), { maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(objects, fc.integer({ min: 1, max: 50 }), async (items, size) => {
+    fc.property(objects, fc.integer({ min: 1, max: 50 }), async (items, size) => {
       const found: string[] = [];
       const pieces = inPieces(JSON.stringify({ before: items, items, after: items }), size);
       for await (const page of jsonObjects(pieces, (name) => name === "items"))

@@ -1,5 +1,5 @@
 /** The laws of merging two records, checked on random ones. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isAddress } from "./address-syntax.js";
 import { compareMembers, isMember, mergeMembers, type Member } from "./member.js";
@@ -14,23 +14,23 @@ const member: fc.Arbitrary<Member> = fc.record({
 });
 
 describe("merging two records of one node", () => {
-  test("does not depend on their order", () => {
-    fc.assert(
+  test("does not depend on their order", async () => {
+    await fc.assert(
       fc.property(member, member, (a, b) => {
         expect(mergeMembers(a, b)).toEqual(mergeMembers(b, a));
       }),
     );
   });
 
-  test("does not depend on their grouping", () => {
+  test("does not depend on their grouping", async () => {
     const property = fc.property(member, member, member, (a, b, c) => {
       expect(mergeMembers(mergeMembers(a, b), c)).toEqual(mergeMembers(a, mergeMembers(b, c)));
     });
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
   });
 
-  test("changes nothing if a record arrives again", () => {
-    fc.assert(
+  test("changes nothing if a record arrives again", async () => {
+    await fc.assert(
       fc.property(member, member, (a, b) => {
         expect(mergeMembers(a, a)).toEqual(a);
         expect(mergeMembers(mergeMembers(a, b), b)).toEqual(mergeMembers(a, b));
@@ -38,8 +38,8 @@ describe("merging two records of one node", () => {
     );
   });
 
-  test("treats only equal records as equal", () => {
-    fc.assert(
+  test("treats only equal records as equal", async () => {
+    await fc.assert(
       fc.property(member, member, (a, b) => {
         if (compareMembers(a, b) === 0) expect(a).toEqual(b);
       }),
@@ -107,7 +107,7 @@ test("an address has a valid host and port, and can be part of a URL", () => {
   expect(bad.filter(isAddress)).toEqual([]);
 });
 
-test("every valid address can be dialed", () => {
+test("every valid address can be dialed", async () => {
   const piece = fc.constantFrom(
     "a",
     "b-c",
@@ -131,7 +131,7 @@ test("every valid address can be dialed", () => {
     "/",
   );
   const host = fc.array(piece, { maxLength: 12 }).map((pieces) => pieces.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         host,
@@ -148,7 +148,7 @@ test("every valid address can be dialed", () => {
     ),
     { numRuns: 5000 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.ipV4(),

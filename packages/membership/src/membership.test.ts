@@ -1,6 +1,6 @@
 /** Tests one node with datagrams written by hand. */
 import { Rng } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultMembershipConfig } from "./config.js";
 import type { Member } from "./member.js";
@@ -313,8 +313,8 @@ describe("a datagram that is refused", () => {
     expect(refusedAs(bytes)).toBe(reason);
   });
 
-  test("because its bytes are random changes nothing", () => {
-    fc.assert(
+  test("because its bytes are random changes nothing", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
         expect(["malformed", "oversized", "foreign-cluster"]).toContain(refusedAs(bytes));
       }),

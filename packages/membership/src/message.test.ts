@@ -1,7 +1,7 @@
 /** The codec of datagrams: round trips, exact bytes and damaged input. */
 import { MalformedError } from "@patina/base";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Member } from "./member.js";
 import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.js";
@@ -43,8 +43,8 @@ function encode(sender: Member, messages: readonly Message[]): Uint8Array {
 }
 
 describe("a datagram", () => {
-  test("is decoded as it was encoded", () => {
-    fc.assert(
+  test("is decoded as it was encoded", async () => {
+    await fc.assert(
       fc.property(datagram, ({ sender, messages }) => {
         expect(decodeDatagram(encode(sender, messages), cluster, limits)).toEqual({ sender, messages });
       }),
@@ -66,15 +66,15 @@ describe("a datagram", () => {
     expect(hex).toBe("00112233445566778899aabbccddeeffac02020003613a3101620207" + "01020304" + "ac02");
   });
 
-  test("of another generation of the cluster is foreign, whatever it contains", () => {
-    fc.assert(
+  test("of another generation of the cluster is foreign, whatever it contains", async () => {
+    await fc.assert(
       fc.property(datagram, ({ sender, messages }) => {
         expect(decodeDatagram(encode(sender, messages), { ...cluster, generation: 2 }, limits)).toBe("foreign-cluster");
       }),
     );
   });
 
-  test("that was truncated, altered or made up throws only MalformedError", FUZZ_TEST, () => {
+  test("that was truncated, altered or made up throws only MalformedError", FUZZ_TEST, async () => {
     const altered = fc
       .tuple(datagram, fc.nat(), fc.nat(255), fc.boolean())
       .map(([{ sender, messages }, at, byte, cut]) => {
@@ -102,7 +102,7 @@ describe("a datagram", () => {
         expect(error).toBeInstanceOf(MalformedError);
       }
     });
-    fc.assert(property, searchOf(3000));
+    await fc.assert(property, searchOf(3000));
   });
 
   test.each([

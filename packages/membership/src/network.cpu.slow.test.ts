@@ -179,7 +179,9 @@ describe("five nodes", () => {
   test("declare a crashed node dead, although its old datagrams are replayed", () => {
     const network = new Network(5, defaultMembershipConfig);
     const recorded: { readonly to: number; readonly bytes: Uint8Array }[] = [];
-    network.overhears = (from, to, bytes) => void (from === 3 && recorded.push({ to, bytes }));
+    network.overhears = (from, to, bytes) => {
+      if (from === 3) recorded.push({ to, bytes });
+    };
     network.run(10_000);
     network.crash(3);
     network.mayRefuse = true;

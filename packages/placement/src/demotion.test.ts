@@ -1,6 +1,6 @@
 /** An unconfirmed worker's machines yield to confirmed ones of the same region, and nothing else changes. */
 import { countByHealth, defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type CallerList, callerList } from "./caller-list.js";
 import type { EndpointSelection } from "./caller-question.js";
@@ -105,7 +105,7 @@ test.each<[string, MachineRow[], EndpointSelection, string]>([
   expect(withTraffic.flatMap(({ used }) => used.map(({ id }) => id)).join(" ")).toBe(ids);
 });
 
-test("demotion changes no region's share, empties no region's list, and adds no machine", () => {
+test("demotion changes no region's share, empties no region's list, and adds no machine", async () => {
   const row = fc.record({
     worker: fc.constantFrom("late", "suspect", "well", "down"),
     state: fc.constantFrom("started", "started", "stopped"),
@@ -140,5 +140,5 @@ test("demotion changes no region's share, empties no region's list, and adds no 
     ]);
     expect(after.endpoints?.length ?? 0).toBeLessThanOrEqual(before.endpoints?.length ?? 0);
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });

@@ -1,5 +1,5 @@
 /** Complete resolutions: the plan, the regions' answers, and the merged result. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultRouterConfig, testRouterConfig } from "./config.js";
 import { Fib, type PlacementClass } from "./fib.js";
@@ -284,25 +284,27 @@ const anyAnswers = fc.array(
 );
 
 describe("for random maps, questions and answers", () => {
-  const holds = (check: (world: World, made: Plan, answers: readonly RegionAnswer[], placement: Placement) => void) => {
+  const holds = async (
+    check: (world: World, made: Plan, answers: readonly RegionAnswer[], placement: Placement) => void,
+  ) => {
     const property = fc.property(anyWorld, anyOptions, anyAnswers, fc.boolean(), (world, options, answers, isTiny) => {
       const config = isTiny ? { ...testRouterConfig, freshMs: 15_000, staleMs: 600_000 } : defaultRouterConfig;
       const made = planResolve(viewOf(world), "web", options, NOW, config);
       check(world, made, answers, mergeAnswers(made, answers, NOW));
     });
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   };
 
-  test("an app is never absent while one of its routes is not denied", () => {
-    holds((world, _, answers, placement) => {
+  test("an app is never absent while one of its routes is not denied", async () => {
+    await holds((world, _, answers, placement) => {
       const denied = new Set(answers.filter((answer) => answer.outcome === "not-here").map(({ region }) => region));
       const standing = Object.keys(world.routes ?? {}).filter((region) => !denied.has(region));
       if (standing.length > 0) expect(placement.result).not.toBe("absent");
     });
   });
 
-  test("an app is absent only if the map is complete and every silent region has denied it", () => {
-    holds((world, made, answers, placement) => {
+  test("an app is absent only if the map is complete and every silent region has denied it", async () => {
+    await holds((world, made, answers, placement) => {
       if (placement.result !== "absent") return;
       expect(world.complete).toBe(true);
       const denied = new Set(answers.filter((answer) => answer.outcome === "not-here").map(({ region }) => region));
@@ -311,8 +313,8 @@ describe("for random maps, questions and answers", () => {
     });
   });
 
-  test("every region that confirmed the app is in the result, whichever others are down", () => {
-    holds((_, made, answers, placement) => {
+  test("every region that confirmed the app is in the result, whichever others are down", async () => {
+    await holds((_, made, answers, placement) => {
       for (const { region, generation } of [...made.asks, ...made.fallback]) {
         const answer = answers.find((each) => each.region === region);
         if (answer?.outcome !== "here" || answer.generation < generation) continue;
@@ -323,8 +325,8 @@ describe("for random maps, questions and answers", () => {
     });
   });
 
-  test("no region is asked or listed twice, and the limits hold", () => {
-    holds((_, made, __, placement) => {
+  test("no region is asked or listed twice, and the limits hold", async () => {
+    await holds((_, made, __, placement) => {
       const asked = regionsOf([...made.asks, ...made.fallback]);
       expect(new Set(asked).size).toBe(asked.length);
       expect(asked.length).toBeLessThanOrEqual(defaultRouterConfig.candidatesMax + defaultRouterConfig.probesMax);

@@ -1,6 +1,6 @@
 /** The rule for shares. `2/10` is a region's passing and counted machines, the nearest region first. L is lost, and U unheard. */
 import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { PlacedRegion } from "./placement.js";
 import { type CallerList, callerList, machineShares } from "./caller-list.js";
@@ -142,7 +142,7 @@ test("a silent former primary gets nothing while any machine passes, also in its
   }
 });
 
-test("a drained or stopped machine never gets a share, and shares add up", () => {
+test("a drained or stopped machine never gets a share, and shares add up", async () => {
   const kind = fc.constantFrom("up", "silent", "gone", "drained", "failing", "stopped");
   const machine = fc.record({ kind, weight: fc.double(), tags: fc.constantFrom("", "blue") });
   const contact = fc.constantFrom(undefined, "lost" as const, "returning" as const);
@@ -152,7 +152,7 @@ test("a drained or stopped machine never gets a share, and shares add up", () =>
     grade: fc.constantFrom("live" as const, "stale" as const),
   });
   const tags = fc.constantFrom<string[]>([], ["blue"]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(region, { maxLength: 3 }), fc.constantFrom(caller, unspilled), tags, (drawn, by, wanted) => {
       const regions = drawn.map(({ machines, contact: verdict, grade }, at) => {
         const instances = machines.flatMap(({ kind: worker, ...more }, n) =>

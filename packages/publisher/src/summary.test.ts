@@ -1,5 +1,5 @@
 /** A publisher's summary, step by step in virtual time. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Brake } from "./brake.js";
 import { defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "./config.js";
@@ -311,7 +311,7 @@ test("a publisher whose data is older than the index neither removes nor overwri
   ]);
 });
 
-test("at rest, the index equals the latest observations", () => {
+test("at rest, the index equals the latest observations", async () => {
   const property = fc.property(fc.array(event, { maxLength: 120 }), fc.boolean(), (events, isConfirmed) => {
     const publisher = new Publisher(isConfirmed ? testSummaryConfig : { ...testSummaryConfig, withdrawFractionMax: 1 });
     const last = new Map<string, PlacementClass>();
@@ -329,5 +329,5 @@ test("at rest, the index equals the latest observations", () => {
     expect(publisher.advertised()).toEqual(last);
     expect(publisher.index).toEqual(last);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

@@ -8,7 +8,7 @@ import { setFlagsFromString } from "node:v8";
 const GROWTH_PERCENT = 30;
 
 /**
- * Limits the part of the heap that holds new objects to 48 MiB, where Node.js 24 would allow 192 MiB. V8 reads this flag
+ * Limits the part of the heap that holds new objects to 48 MiB, where Node.js 26 would allow 96 MiB. V8 reads this flag
  * only when it starts, so whatever starts an agent must pass it to Node.js.
  */
 export const YOUNG_HEAP_FLAG = "--max-semi-space-size=16";

@@ -91,7 +91,9 @@ export class View {
     if (this.#waitingRequests >= waitingMax)
       throw new AppError("too-many", `${waitingMax} resolutions are under way`, { hint: "Ask another agent." });
     this.#waitingRequests++;
-    return () => void this.#waitingRequests--;
+    return () => {
+      this.#waitingRequests--;
+    };
   }
 
   /**

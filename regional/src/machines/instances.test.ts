@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { machinesOn } from "../workers/worker-rows.js";
 import { listInstances, scanInstances } from "./instances.js";
@@ -52,7 +52,7 @@ function appWith(states: readonly (typeof STATES)[number][], volumes: number): s
   return app;
 }
 
-test("pages of any size have every machine once, and started ones come first", () => {
+test("pages of any size have every machine once, and started ones come first", async () => {
   const states = fc.array(fc.constantFrom(...STATES), { maxLength: 12 });
   const property = fc.property(states, fc.nat(3), fc.integer({ min: 1, max: 16 }), (machines, volumes, limit) => {
     const app = appWith(machines, volumes);
@@ -68,7 +68,7 @@ test("pages of any size have every machine once, and started ones come first", (
     expect(listed.slice(0, started)).toEqual(Array(started).fill("started"));
     expect(listed.toSorted()).toEqual([...machines.map(String), ...Array<string>(volumes).fill("volume")].toSorted());
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
 test("a token that no page has returned is refused", () => {

@@ -252,7 +252,9 @@ test("a live query that its agent ends reports the agent's own reason, and goes 
   const patina = connect(fleet.host("iad-1").api, { ...optionsFor("iad"), onRetry: (error) => retried.push(error) });
   await patina.execute`INSERT INTO notes (id) VALUES ('n-1')`;
   const notes = patina.live`SELECT * FROM notes`;
-  onTestFinished(async () => void (await notes.return()));
+  onTestFinished(async () => {
+    await notes.return();
+  });
   expect((await notes.next()).value).toEqual([{ id: "n-1" }]);
   retried.length = 0; // A slow first run may have needed a second try.
   const [next] = await Promise.all([notes.next(), applyWith(", body TEXT")]);

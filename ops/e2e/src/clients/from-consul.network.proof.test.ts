@@ -188,7 +188,9 @@ test(
     for (const port of [8000, 8001])
       await until("HAProxy serves", async () => / v\d+$/.test(await get(first, `${port}/`)), WITHIN_MS);
     const clients = addresses.map((host) => new SteadyRequests({ url: `http://${host}/`, headers: { host } }));
-    onTestFinished(async () => void (await Promise.all(clients.map(async (it) => it.stop()))));
+    onTestFinished(async () => {
+      await Promise.all(clients.map(async (it) => it.stop()));
+    });
     const expectEqual = async (compare: readonly string[]): Promise<void> => {
       expect(await outputOf(move.operator(compare))).toMatch(/^iad: no difference.*\nfra: no difference/);
       expect(clients.flatMap(({ failures }) => failures)).toEqual([]);

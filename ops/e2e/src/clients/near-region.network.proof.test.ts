@@ -46,8 +46,9 @@ const health = createServer((_, response) => response.writeHead(isCanaryWell ? 2
 /** Only the failures before a proxy's first answer are left out. */
 async function send(entrance: Entrance): ReturnType<Start> {
   const outcomes: string[] = [];
-  const note = (outcome: string): void =>
-    void ((outcomes.length > 0 || !outcome.startsWith("failed")) && outcomes.push(outcome));
+  const note = (outcome: string): void => {
+    if (outcomes.length > 0 || !outcome.startsWith("failed")) outcomes.push(outcome);
+  };
   const requests = new SteadyRequests(entrance, note, EVERY_MS);
   onTestFinished(async () => requests.stop());
   await until(

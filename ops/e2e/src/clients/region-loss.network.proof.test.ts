@@ -47,7 +47,9 @@ async function startClients(fleet: Fleet, agent: Host): Promise<Clients> {
   for (const [name, { entrance, stop }] of Object.entries(proxies)) {
     const outcomes: string[] = [];
     const requests = new SteadyRequests(entrance, (outcome) => outcomes.push(outcome), 50, DEADLINE_SECONDS * 1000);
-    onTestFinished(async () => void (await Promise.all([requests.stop(), stop()])));
+    onTestFinished(async () => {
+      await Promise.all([requests.stop(), stop()]);
+    });
     clients.set(name, () => outcomes);
   }
   for (const language of hasPythonGrpc() ? (["node", "python"] as const) : (["node"] as const)) {

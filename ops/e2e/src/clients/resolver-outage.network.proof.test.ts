@@ -28,7 +28,9 @@ test.for(["stop", "freeze"] as const)(
       await until("the proxy finds the app", async () => /^(iad|fra)-2/.test(await hosts()), WITHIN_MS);
       const requests = new SteadyRequests(entrance);
       clients.push(requests);
-      onTestFinished(async () => void (await Promise.all([requests.stop(), stop()])));
+      onTestFinished(async () => {
+        await Promise.all([requests.stop(), stop()]);
+      });
     }
     const untilAnsweredAfter = async (ms: number): Promise<void> => {
       const endMs = performance.now() + ms;

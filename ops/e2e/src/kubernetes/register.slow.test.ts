@@ -210,7 +210,7 @@ test("a registrar works without the right for Services, and follows their annota
 test("a partial list deletes nothing, and a cluster touches only its own rows", async () => {
   pages = ["a", "b"];
   const first = [register("east"), register("east-2")];
-  await expect.poll(rows, SOON).toBe("east-2/a east-2/b east/a east/b");
+  await expect.poll(async () => rows(), SOON).toBe("east-2/a east-2/b east/a east/b");
   await Promise.all(first.map(async ({ stop }) => stop()));
   watches.clear();
 
@@ -219,13 +219,13 @@ test("a partial list deletes nothing, and a cluster touches only its own rows", 
   await expect.poll(again.output, SOON).toContain('status 403: no "page". Let its service account list and watch');
   expect(await rows()).toBe("east-2/a east-2/b east/a east/b");
   pages = ["c", "b"];
-  await expect.poll(rows, SOON).toBe("east-2/a east-2/b east/b east/c");
+  await expect.poll(async () => rows(), SOON).toBe("east-2/a east-2/b east/b east/c");
 
   // A watch that is too old has the status 200.
   await expect.poll(() => watches.size, SOON).toBe(1);
   pages = ["d"];
   for (const watch of watches) watch.write('{"type":"ERROR","object":{"code":410,"message":"too old"}}\n');
-  await expect.poll(rows, SOON).toBe("east-2/a east-2/b east/d");
+  await expect.poll(async () => rows(), SOON).toBe("east-2/a east-2/b east/d");
 
   await again.stop("SIGTERM");
   expect((await again.ended).status).toBe(0);
@@ -253,7 +253,7 @@ test("a registrar starts although its first agent is silent, and a pod's row doe
   onTestFinished(() => void silent.close());
   pages = ["e"];
   const registrar = register("west", "--agent", `https://${ip}:${port},${api}`);
-  await expect.poll(rows, { timeout: 45_000 }).toContain("west/e");
+  await expect.poll(async () => rows(), { timeout: 45_000 }).toContain("west/e");
 
   const id = "k8s/west/shop/web/e";
   expect((await fleet.patina("move", id, "--to", "iad-1")).stderr).toContain("Move the pod in Kubernetes");

@@ -2,7 +2,7 @@
 import { must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { DEFAULT_APP, Fleet, FLAWLESS, Observer, until } from "@patina/testkit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { untilConsistent } from "../testing/fleets.js";
 import { idsAt, listedAt } from "../testing/lookups.js";
@@ -29,7 +29,7 @@ test("after any starts and stops of machines, every interface lists exactly thos
     change: fc.integer({ min: -6, max: 6 }),
   });
   const observer = await Observer.start(fleet, { apps: APPS, everyMs: 200 });
-  const property = fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 6 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), async (steps) => {
     for (const { app, worker, change } of steps) {
       if (change > 0) await fleet.machines.spread(app, change, [must(fleet.workers[worker], "a worker")]);
       else await fleet.machines.stop(fleet.machines.running(app).slice(change || -Infinity));

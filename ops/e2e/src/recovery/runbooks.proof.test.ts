@@ -78,7 +78,9 @@ function setUp(options: FleetOptions): void {
     const minio = await startMinioServer();
     proxy = await startFaultProxy(minio.endpoint);
     objects = openObjectStore(await minio.newStoreUrl({ endpoint: proxy.endpoint }));
-    return async () => void (await Promise.all([proxy.stop(), minio.stop()]));
+    return async () => {
+      await Promise.all([proxy.stop(), minio.stop()]);
+    };
   });
 
   beforeAll(async () => {
@@ -304,7 +306,9 @@ describe("the standalone fleet", NEEDS, () => {
     for (let at = 0; at < rows.length; at += BALLAST.atOnce)
       await client.load("machines", Buffer.from(rows.slice(at, at + BALLAST.atOnce).join("\n")));
     // The next runbooks count the rows.
-    onTestFinished(async () => void (await client.transact([NO_BALLAST])));
+    onTestFinished(async () => {
+      await client.transact([NO_BALLAST]);
+    });
     const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST", timeoutMs: 120_000 });
     const second = must((await readManifest(objects, "iad", id)).content.chunks[1], "a second object");
     const [damaged, key] = [second.id, chunkKeyOf(objects, "iad", second)];

@@ -181,7 +181,10 @@ test("agents go from open to enforced access one by one while requests are answe
     const tried: string[] = [];
     for (const name of [...names, ...names, ...names]) {
       const answer = await fetch(`${api(name)}/v1/apps`, { headers }).catch(() => undefined);
-      if (answer?.status === 200) return void answered++;
+      if (answer?.status === 200) {
+        answered++;
+        return;
+      }
       tried.push(`${name}: ${answer?.status}`);
       await new Promise((resolve) => setTimeout(resolve, 50));
     }

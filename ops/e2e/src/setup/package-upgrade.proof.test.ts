@@ -53,13 +53,13 @@ async function upgradedFleet(release: Release, ...names: string[]): Promise<Debi
   await site.run(
     `patina exec --fleet patina-fleet --region iad "INSERT INTO machines (id, app, state) VALUES ('kept', 'shop', 'started')"`,
   );
-  await site.laptop.run(`dpkg --install ${present}`);
+  await site.laptop.run(`apt-get install -y ${present}`);
   for (const name of names) {
     const host = site.host(name);
     await host.run("useradd --groups patina application");
     const openBefore: unknown = OLDER_RELEASES.includes(release) ? expect.stringContaining("member.key") : "";
     expect(await host.run(OPEN_TO_APPLICATION)).toEqual(openBefore);
-    await host.run(`dpkg --install ${present}`);
+    await host.run(`apt-get install -y ${present}`);
     // The released agent is still running.
     await expectOnlySocket(site, name);
     await host.run(`systemctl restart patina-${name.startsWith("global") ? "global" : "regional@iad"}`);

@@ -16,7 +16,7 @@ export async function startHealthPages(): Promise<{ web: string; grpc: string; c
   const web = createServer((request, response) => void answerHttp(request, response).catch(() => response.destroy()));
   const grpc = createHttp2Server()
     .on("session", (session) => sessions.add(session))
-    .on("stream", (stream) => answerGrpc(stream));
+    .on("stream", (stream: ServerHttp2Stream) => answerGrpc(stream));
   await once(web.listen(port, "127.0.0.1"), "listening");
   await once(grpc.listen(port + 1, "127.0.0.1"), "listening");
   const stop = (): void => {

@@ -26,7 +26,9 @@ interface Followed {
 /** Opens the runbook that the test is named after, and starts the observer. */
 export async function followRunbook(fleet: Fleet, { task: { name }, annotate }: TestContext): Promise<Followed> {
   const observer = await Observer.start(fleet);
-  onTestFinished(async () => void (await observer.stop()));
+  onTestFinished(async () => {
+    await observer.stop();
+  });
   const page = new Runbook(name, fleet.patina);
   const judge = async (
     { stopping = "none", unlisted = "none", shunned }: Allowed,

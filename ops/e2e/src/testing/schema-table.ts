@@ -196,7 +196,7 @@ export class SchemaTable {
       mkdirSync(program);
       for (const path of ["global/bundle", "global/schema", "global/package.json"])
         cpSync(join(installed, path), join(program, path), { recursive: true });
-      for (const path of ["node_modules", "native"]) symlinkSync(join(installed, path), join(program, path));
+      symlinkSync(join(installed, "node_modules"), join(program, "node_modules"));
     }
     writeFileSync(join(program, edited), readFileSync(join(installed, edited), "utf8") + FILES[kind]);
   }

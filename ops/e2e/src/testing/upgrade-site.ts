@@ -66,7 +66,7 @@ export class UpgradeSite {
         await site.run(`patina fleet add router-${n} --global --address iad-${n}.internal --ssh`);
       await site.run("patina fleet renew --ssh");
     }
-    await site.run(`sudo dpkg --install ${present}`);
+    await site.run(`sudo apt-get install -y ./${present}`);
     await site.eventually("patina status");
     return new UpgradeSite(site, released, present);
   }

@@ -5,7 +5,7 @@ import { CHECKOUT, layOutPackage, outputOf, runCommand } from "@patina/testkit";
 /** Takes seconds, and no registry. Returns the package's directory. */
 export async function copyPackage(dir: string): Promise<string> {
   // A planted bug has changed the source after the build.
-  await outputOf(runCommand(process.execPath, [join(CHECKOUT, "ops/dev/ready.mjs"), "run", "--quick"]));
+  await outputOf(runCommand(process.execPath, [join(CHECKOUT, "ops/dev/ready.mjs"), "run"]));
   layOutPackage(dir);
   return dir;
 }

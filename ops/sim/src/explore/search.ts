@@ -141,7 +141,10 @@ class Search<W> {
   #find(problems: readonly string[], history: readonly string[]): void {
     const kind = kindOf(problems);
     const known = this.#findings.get(kind);
-    if (known !== undefined) return void known.times++;
+    if (known !== undefined) {
+      known.times++;
+      return;
+    }
     const finding = { kind, history, problems, times: 1 };
     this.#findings.set(kind, finding);
     this.#options.onFinding?.(finding);

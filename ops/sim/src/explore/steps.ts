@@ -94,7 +94,8 @@ function takeHostStep(world: World, step: string, i: number, j: number): void {
       world.own(i).databases += 10; // Avoids the ids of databases that saved copies still contain.
       return changeDisk(world, i, world.image);
     case "image":
-      return void (world.storeOf(i).isComplete && (world.image = world.storeOf(i).image()));
+      if (world.storeOf(i).isComplete) world.image = world.storeOf(i).image();
+      return;
     case "crash":
       world.end(i, (database) => database.saved());
       return world.start(i);

@@ -108,7 +108,8 @@ export function takeStoreStep(world: World, word: string, i: number, b: string, 
     case "later":
       return schema(world, i, (sql) => sql + LATER, []);
     case "retry":
-      return void (database.quarantinedCount() > 0 && database.retryQuarantined(undefined));
+      if (database.quarantinedCount() > 0) database.retryQuarantined(undefined);
+      return;
     case "tag":
       return void (world.own(i).tag = database.readObject("t", { id: "a" })?.tag);
     case "match": {

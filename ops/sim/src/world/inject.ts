@@ -35,7 +35,9 @@ export function inject(world: World, fault: Injected): void {
     case "freeze-clock":
       return world.clocks.freeze(fault.node, world.nowMs, fault.forMs);
     case "speak-other-protocol":
-      return void (fault.isOn ? world.upgraded.add(fault.node) : world.upgraded.delete(fault.node));
+      if (fault.isOn) world.upgraded.add(fault.node);
+      else world.upgraded.delete(fault.node);
+      return;
     case "restart":
       return world.supervisor.start(world.machine(fault.node));
     default:

@@ -414,7 +414,7 @@ export class Fleet {
 
   async #setUp(): Promise<void> {
     const { hosts = DEFAULT_HOSTS, machines = DEFAULT_MACHINES, release } = this.#options;
-    const { [GLOBAL]: routers = 0, ...regions } = hosts;
+    const { [GLOBAL]: routers, ...regions } = { [GLOBAL]: 0, ...hosts };
     if (this.#options.network === "real") await this.nameServer.start();
     if (this.#options.checkpoints === "s3") this.#store = await S3Store.start(this.dir, this.operatorIp);
     if (this.#options.checkpoints === "minio") this.#minio = await startMinioServer(this.operatorIp);

@@ -8,8 +8,11 @@ const CACHE = join(homedir(), ".cache/patina-test-programs");
 /** The hosts are booted by Debian 12's `systemd-nspawn`, so this computer needs no systemd. */
 const PACKAGES = "systemd,systemd-sysv,systemd-container,dbus,iproute2,curl";
 
+/** Node.js needs this package, which a bare Debian lacks. */
+const NODE_LIBRARY = "libatomic1";
+
 export function hasDebianRoot(): boolean {
-  return existsSync(join(CACHE, "bookworm-systemd"));
+  return existsSync(join(CACHE, `bookworm-systemd+${NODE_LIBRARY}`));
 }
 
 export interface Software {
@@ -21,8 +24,11 @@ export interface Software {
   readonly installable?: readonly string[];
 }
 
-/** Each choice of software has its own system. */
-export async function debianRoot({ suite = "bookworm", packages = [], installable = [] }: Software): Promise<string> {
+/** Each choice of software has its own system. On a bare one, whatever installs Patina has to install its library too. */
+export async function debianRoot(software: Software, isBare = false): Promise<string> {
+  const { suite = "bookworm" } = software;
+  const packages = [...(isBare ? [] : [NODE_LIBRARY]), ...(software.packages ?? [])];
+  const installable = [...(isBare ? [NODE_LIBRARY] : []), ...(software.installable ?? [])];
   const kept = [[join(CACHE, `${suite}-systemd`), ...packages].join("+"), ...installable].join("_");
   if (existsSync(kept)) return kept;
   mkdirSync(dirname(kept), { recursive: true });

@@ -44,7 +44,7 @@ export class SystemdHosts {
       ...software
     }: Software & Partial<Pick<Site, "isBare" | "runsContainers">> = {},
   ): Promise<SystemdHosts> {
-    const base = await debianRoot(software);
+    const base = await debianRoot(software, isBare);
     const launcher = (software.suite ?? "bookworm") === "bookworm" ? base : await debianRoot({});
     const hold = ["sh", "-c", HOLD_BRIDGE] as const;
     const [program, ...args] = isInSandbox() ? hold : sandboxed(...hold);

@@ -117,7 +117,9 @@ export async function startTool(
   const entrance = { url: `http://${listen}/`, headers: { host: tool === "traefik" ? "hello.localhost" : listen } };
   const look = async (): Promise<string[]> => (tool === "prometheus" ? targetsOf(listen) : answersOf(entrance));
   const hosts = async (): Promise<string> => [...new Set(await look().catch(() => ["failed"]))].sort().join();
-  const stop: Started["stop"] = async (signal) => void (await Promise.all([started.stop(signal), resolver?.stop()]));
+  const stop: Started["stop"] = async (signal) => {
+    await Promise.all([started.stop(signal), resolver?.stop()]);
+  };
   return { ...started, stop, entrance, hosts };
 }
 

@@ -1,5 +1,5 @@
 /** Which connection a full listener closes, over random histories. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ConnectionSlots } from "./connection-slots.js";
 
@@ -10,7 +10,7 @@ const step = fc.tuple(
   fc.constantFrom("a", "b", "c"),
 );
 
-test("no more than the limit have a place, strangers push out only strangers, and a caller without a place gets one", () => {
+test("no more than the limit have a place, strangers push out only strangers, and a caller without a place gets one", async () => {
   const property = fc.property(fc.array(step, { maxLength: 300, size: "max" }), (steps) => {
     const places = new ConnectionSlots<number>(MAX);
     const open = new Map<number, string | undefined>();
@@ -33,5 +33,5 @@ test("no more than the limit have a place, strangers push out only strangers, an
       expect(open.size).toBeLessThanOrEqual(MAX + 32);
     }
   });
-  fc.assert(property, { seed: 48, numRuns: 200 });
+  await fc.assert(property, { seed: 48, numRuns: 200 });
 });

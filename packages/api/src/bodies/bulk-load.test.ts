@@ -1,6 +1,6 @@
 /** Streams of objects, cut at any position: what is written, and which line is reported. */
 import { AppError, asAppError, type ErrorCode, type RowWrite, type Write, type WriteOutcome } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import pLimit from "p-limit";
 import { describe, expect, test } from "vitest";
 import { type BulkLimits, defaultBulkLimits } from "./bulk-limits.js";
@@ -72,19 +72,15 @@ const line = (id: number, more: object = {}): string => JSON.stringify({ id, ...
 describe("a load", () => {
   test("writes every object once and in order, however the stream is cut", async () => {
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(fc.integer({ min: 0, max: 300 }), { maxLength: 8 }),
-        fc.nat(11),
-        async (cuts, count) => {
-          const rows = new Rows();
-          const ids = Array.from({ length: count }, (_, i) => BigInt(i));
-          const text = ids.map((id) => `${line(Number(id), { pad: "ü".repeat(9) })}\r\n`).join("");
-          const done = await run(rows, text, cuts);
-          expect(done).toMatchObject({ error: undefined, committedLines: count, rowsRead: count, rowsChanged: count });
-          expect(rows.ids).toEqual(ids);
-          expect(Math.max(0, ...rows.slices)).toBeLessThanOrEqual(LIMITS.sliceRowsMax);
-        },
-      ),
+      fc.property(fc.array(fc.integer({ min: 0, max: 300 }), { maxLength: 8 }), fc.nat(11), async (cuts, count) => {
+        const rows = new Rows();
+        const ids = Array.from({ length: count }, (_, i) => BigInt(i));
+        const text = ids.map((id) => `${line(Number(id), { pad: "ü".repeat(9) })}\r\n`).join("");
+        const done = await run(rows, text, cuts);
+        expect(done).toMatchObject({ error: undefined, committedLines: count, rowsRead: count, rowsChanged: count });
+        expect(rows.ids).toEqual(ids);
+        expect(Math.max(0, ...rows.slices)).toBeLessThanOrEqual(LIMITS.sliceRowsMax);
+      }),
     );
   });
 
@@ -166,7 +162,7 @@ describe("a load that continues after errors", () => {
   const item = fc.oneof(fc.constant(undefined), bad);
 
   test("writes every valid line once and in order, and reports each other line with its cause", async () => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(item, { maxLength: 30 }),
       fc.array(fc.integer({ min: 0, max: 2000 }), { maxLength: 8 }),
       async (items, cuts) => {

@@ -1,6 +1,6 @@
 /** Integers beyond 2^53 in every kind of request. */
 import type { Write, WriteOutcome } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { defaultBulkLimits } from "./bulk-limits.js";
@@ -36,7 +36,7 @@ test.each([
   expect(() => parseExactly(text)).toThrow(SyntaxError);
 });
 
-test("every written value is read back", () => {
+test("every written value is read back", async () => {
   const rounded = fc.bigInt({ min: 2n ** 53n, max: 2n ** 63n - 1n });
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof({ depthSize: "small" }, fc.string(), rounded, fc.integer(), tie("list"), tie("object")),
@@ -46,7 +46,7 @@ test("every written value is read back", () => {
   const isSame = fc.property(value, (it) => {
     expect(parseExactly(stringifyExactly(it))).toEqual(it);
   });
-  fc.assert(isSame);
+  await fc.assert(isSame);
 });
 
 test("in parameters of statements, and in JSON that is stored as text", () => {

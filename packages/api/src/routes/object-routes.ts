@@ -65,7 +65,8 @@ function readObject(c: Context, agent: ObjectsPort): GivenAnswer<typeof API.getO
   const table = c.req.param("table") ?? "";
   if (table === TOKENS_TABLE && !admittedRequestOf(c).mayReadSecrets)
     throw rightMissing(admittedRequestOf(c).caller, { right: "operate" });
-  const found = agent.object(table, c.req.query());
+  // Hono's type allows for reading a missing parameter, but every listed one has a value.
+  const found = agent.object(table, c.req.query() as Record<string, string>);
   if (found === undefined) {
     throw new AppError("row-absent", `${table} has no object with this key`, { hint: "PUT one to create it." });
   }

@@ -19,7 +19,9 @@ const server = createServer(
   ),
 );
 
-beforeAll(async () => void (await once(server.listen(0, "127.0.0.1"), "listening")));
+beforeAll(async () => {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+});
 afterAll(() => void server.close());
 
 async function ask(method: string, path: string, headers: Record<string, string> = {}, body = ""): Promise<string> {

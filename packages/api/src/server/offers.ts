@@ -10,7 +10,7 @@ import { IncomingMessage, type Server } from "node:http";
 import type { Socket } from "node:net";
 import { refuseLargeHeaders } from "./refusal.js";
 
-/** The server's option `shouldUpgradeCallback` does the same as this class, but Node.js 20 lacks it. */
+/** Unlike the server's option `shouldUpgradeCallback`, this class also records that the request had an offer. */
 export class ServerRequest extends IncomingMessage {
   /** The parser's own verdict. An initialised field would not exist yet when Node's constructor sets it. */
   declare hasOffer: boolean | null;

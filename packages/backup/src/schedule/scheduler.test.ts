@@ -20,7 +20,9 @@ test("deltas go on while long work runs, and no work runs twice at once", async 
   let [deltas, bases] = [0, 0];
   let finish = (): void => undefined;
   const scheduler = schedulerOf({
-    takeDelta: async () => void deltas++,
+    takeDelta: async () => {
+      deltas++;
+    },
     longWork: [
       async () => {
         bases++;
@@ -56,7 +58,12 @@ test("work that fails is reported, and the work after it still runs", async () =
 
 test("nothing starts while this copy is incomplete, or after the scheduler was closed", async () => {
   let [deltas, isReady] = [0, false];
-  const scheduler = schedulerOf({ isReady: () => isReady, takeDelta: async () => void deltas++ });
+  const scheduler = schedulerOf({
+    isReady: () => isReady,
+    takeDelta: async () => {
+      deltas++;
+    },
+  });
   await scheduler.tick();
   expect(deltas).toBe(0);
   isReady = true;

@@ -183,7 +183,9 @@ test("a run of 500s is no fault of the backup, in a check or in a test restore",
   member = await region.start({ openAfresh: async () => failing, onFailed: (_, error) => failed.push(error) });
   await member.maintain(5 * MINUTE);
   expect([member.upkeep.fault, failed]).toMatchObject([undefined, [{ code: "object-store" }]]);
-  member.before = async () => void (await failing.get("a"));
+  member.before = async () => {
+    await failing.get("a");
+  };
   await expect(member.upkeep.drill("latest")).rejects.toMatchObject({ code: "object-store" });
   expect(member.upkeep.fault).toBeUndefined();
 });

@@ -2,7 +2,7 @@
  * Feeds a parser damaged versions of valid texts. Every search is seeded, and a failure prints the smallest text that
  * fails.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AppError } from "../app-error.js";
 import { newSeeds } from "./sized.js";
 
@@ -23,9 +23,9 @@ const [SEED = 1] = newSeeds(1);
 export const FUZZ_TEST = { timeout: (SECONDS + 300) * 1000, tags: ["parser"] };
 
 /** The seed and the length of such a test's search. */
-export function searchOf(runs: number): { seed: number; numRuns: number; interruptAfterTimeLimit?: number } {
+export function searchOf(runs: number): { seed: number; numRuns: number; plugins?: fc.UniversalPlugin[] } {
   if (SECONDS === 0) return { seed: SEED, numRuns: runs };
-  return { seed: SEED, numRuns: Number.MAX_SAFE_INTEGER, interruptAfterTimeLimit: SECONDS * 1000 };
+  return { seed: SEED, numRuns: Number.MAX_SAFE_INTEGER, plugins: [fc.interruptAfterTimeLimit(SECONDS * 1000)] };
 }
 
 const TROUBLE = [
@@ -39,7 +39,7 @@ const TROUBLE = [
 /** Rejects if the parser refuses a sample, or throws anything but an `AppError` or its own refusal. */
 export async function fuzz({ samples, parse, refusal = AppError }: Parser, runs: number): Promise<void> {
   for (const sample of samples) await parse(sample, new TextEncoder().encode(sample));
-  const property = fc.asyncProperty(damaged(samples), fc.boolean(), async (text, isUtf8) => {
+  const property = fc.property(damaged(samples), fc.boolean(), async (text, isUtf8) => {
     const bytes = isUtf8 ? new TextEncoder().encode(text) : Uint8Array.from(text, (it) => it.charCodeAt(0));
     try {
       await parse(text, bytes);

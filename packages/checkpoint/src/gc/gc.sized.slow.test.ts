@@ -71,7 +71,9 @@ describe("an upload that reuses objects being deleted", () => {
 
   test("gives up after half the grace period", async () => {
     const { world } = await World.withOld();
-    const slow = world.seenBy((_, request) => void (request.startsWith("head") ? (world.nowMs += UPLOAD_MS_MAX) : 0));
+    const slow = world.seenBy((_, request) => {
+      if (request.startsWith("head")) world.nowMs += UPLOAD_MS_MAX;
+    });
     await expect(world.take(1, slow)).rejects.toMatchObject({ code: "object-store-timeout" });
   });
 
@@ -126,9 +128,9 @@ test("a sweep that was suspended for long gives up", async () => {
   const { world } = await World.withOld();
   await world.prune();
   world.nowMs += GRACE_MS;
-  const frozen = world.seenBy(
-    (n, request) => void (request.startsWith("list v1/iad/epochs/") ? (world.nowMs += 13 * HOUR) : n),
-  );
+  const frozen = world.seenBy((_, request) => {
+    if (request.startsWith("list v1/iad/epochs/")) world.nowMs += 13 * HOUR;
+  });
   await expect(world.prune(frozen)).rejects.toMatchObject({ code: "object-store-timeout" });
 });
 

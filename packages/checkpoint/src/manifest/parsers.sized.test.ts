@@ -1,6 +1,6 @@
 /** The readers of manifests and records report damage as `checkpoint-damaged`, even if the hash is valid. */
 import { fuzz, FUZZ_TEST, type Parser, searchOf, sized } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import { readProofs, recordProof } from "../proof/proof.js";
@@ -68,7 +68,7 @@ test("a changed manifest with a new hash passes the hash check", () => {
   expect(parseRehashed({ app: "other" }).app).toBe("other");
 });
 
-test("a damaged manifest with a valid hash is usable or reported as damaged", FUZZ_TEST, () => {
+test("a damaged manifest with a valid hash is usable or reported as damaged", FUZZ_TEST, async () => {
   const property = fc.property(damagedFields(manifest), (fields) => {
     try {
       manifestHoldings(parseRehashed(fields));
@@ -77,7 +77,7 @@ test("a damaged manifest with a valid hash is usable or reported as damaged", FU
       expect(thrown).toMatchObject(isNewer ? { code: "checkpoint-unknown" } : DAMAGED);
     }
   });
-  fc.assert(property, searchOf(sized(300, 3000)));
+  await fc.assert(property, searchOf(sized(300, 3000)));
 });
 
 test.each<Fields>([

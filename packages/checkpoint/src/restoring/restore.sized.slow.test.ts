@@ -199,7 +199,9 @@ describe("a restore killed at any step", () => {
     await restore();
     await rename(dataDir, `${dataDir}.restored-${manifest.id}`);
     let prepared = 0;
-    const prepare = async (): Promise<void> => void prepared++;
+    const prepare = async (): Promise<void> => {
+      prepared++;
+    };
     const { quarantine } = await restore({ replace: true, isDone: () => false, prepare });
     expect([prepared, await stateOf(dataDir), quarantine]).toEqual([1, "new", `${dataDir}.before`]);
   });

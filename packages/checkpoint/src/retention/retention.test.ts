@@ -2,7 +2,7 @@
  * Over any history, retention keeps three verified bases, if there were three, and complete chains, and nothing expires while
  * no checkpoint can be taken.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Level, LEVELS, manifestIdFor } from "../manifest/keys.js";
 import { safetyObjections } from "./safety-checks.js";
@@ -153,9 +153,9 @@ const step = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("prune" as const) }) },
 );
 
-test("any history keeps three verified bases, if there were three, and complete chains", () => {
+test("any history keeps three verified bases, if there were three, and complete chains", async () => {
   let pruned = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 150 }), (steps) => {
       let nowMs = START;
       let generation = 1;

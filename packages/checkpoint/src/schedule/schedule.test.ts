@@ -1,5 +1,5 @@
 /** When checkpoints are due, which member takes them, and when a claim expires. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Level } from "../manifest/keys.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
@@ -66,8 +66,8 @@ describe("the next due checkpoint", () => {
     ).toBeUndefined();
   });
 
-  test("a restore reads few checkpoints, even if the schedule runs at irregular times", () => {
-    fc.assert(
+  test("a restore reads few checkpoints, even if the schedule runs at irregular times", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 40_000 }), { minLength: 2000, maxLength: 3000 }), (waits) => {
         const newest = new Map<Level, number>();
         const chains = new Map<Level, number>();

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Change, heldVersions, holds, must, Ranges, type SqlValue, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
@@ -98,10 +98,10 @@ const heldText = (database: ReplicatedDatabase): string[] =>
   [...database.holdings()].map(([origin, holding]) => `${origin} ${heldVersions(holding).toString()}`).sort();
 const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM t ORDER BY id");
 
-test("every store always shows the rows with the greatest stamps it holds, and stores with all changes are equal", () => {
+test("every store always shows the rows with the greatest stamps it holds, and stores with all changes are equal", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-replication-"));
   let runs = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), (steps) => {
       const home = mkdtempSync(join(dir, `${runs++}-`));
       const stores = Array.from({ length: NODES }, (_, n) => open(home, n));

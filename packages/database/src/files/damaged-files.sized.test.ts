@@ -5,7 +5,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { AppError, ByteWriter, HLC_MAX, must, Ranges, Rng, VERSION_MAX } from "@patina/base";
 import { FUZZ_TEST, mutateBytes, searchOf, sized } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { inImage } from "../image-checks.js";
@@ -77,8 +77,12 @@ function outcomeOf(attempt: () => unknown): "accepted" | "damaged" {
   }
 }
 
-function expectOnlyDamage<Input>(inputs: fc.Arbitrary<Input>, runs: number, attempt: (input: Input) => unknown): void {
-  fc.assert(
+async function expectOnlyDamage<Input>(
+  inputs: fc.Arbitrary<Input>,
+  runs: number,
+  attempt: (input: Input) => unknown,
+): Promise<void> {
+  await fc.assert(
     fc.property(inputs, (input) => void outcomeOf(() => attempt(input))),
     searchOf(runs),
   );
@@ -103,13 +107,13 @@ test.each(["1-4.17-290", "0-4", "-4", "1,,2", "x", "4-1", "1-2-3", `1-${VERSION_
   },
 );
 
-test("a delta with damaged bytes is read or reported as damaged", FUZZ_TEST, () => {
+test("a delta with damaged bytes is read or reported as damaged", FUZZ_TEST, async () => {
   const ranges = fc.string({ unit: fc.constantFrom(..."0149-,.e ", "9".repeat(16)) }).map(withRanges);
   const files = fc.oneof(mutated(delta.bytes), mutated(encodePart(changes, empties[0])).map(fileOf), ranges);
-  expectOnlyDamage(files, sized(600, 5000), read);
+  await expectOnlyDamage(files, sized(600, 5000), read);
 });
 
-test("a well-formed delta with damaged changes is restored or reported as damaged", FUZZ_TEST, () => {
+test("a well-formed delta with damaged changes is restored or reported as damaged", FUZZ_TEST, async () => {
   const version = fc.oneof(fc.integer({ min: 1, max: 7 }), fc.constant(VERSION_MAX));
   const anyOrigin = fc.constantFrom(origin, "0".repeat(48), "f".repeat(48));
   const damagedChanges = changes.map((change) =>
@@ -125,14 +129,16 @@ test("a well-formed delta with damaged changes is restored or reported as damage
     versions: fc.tuple(version, version).map((span) => Ranges.of(...span)),
   });
   const files = fc.tuple(fc.tuple(...damagedChanges), empty).map((part) => fileOf(encodePart(...part)));
-  expectOnlyDamage(files, sized(15, 200), (bytes) => restore(image.bytes, bytes));
+  await expectOnlyDamage(files, sized(15, 200), (bytes) => restore(image.bytes, bytes));
 });
 
-test("an image with a corrupt page is restored or reported as damaged", FUZZ_TEST, () => {
+test("an image with a corrupt page is restored or reported as damaged", FUZZ_TEST, async () => {
   const pageBytes = Buffer.from(image.bytes).readUInt16BE(16);
   const pages = fc.noBias(fc.nat(image.bytes.length / pageBytes - 1));
-  expectOnlyDamage(fc.tuple(pages, fc.constantFrom(delta.bytes, undefined)), sized(15, 200), ([page, deltaBytes]) =>
-    restore(image.bytes.with(page * pageBytes, 0xff), deltaBytes),
+  await expectOnlyDamage(
+    fc.tuple(pages, fc.constantFrom(delta.bytes, undefined)),
+    sized(15, 200),
+    ([page, deltaBytes]) => restore(image.bytes.with(page * pageBytes, 0xff), deltaBytes),
   );
 });
 

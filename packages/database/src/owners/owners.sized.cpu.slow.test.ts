@@ -1,6 +1,6 @@
 /** Rows change owners while messages are lost, duplicated and late, and processes die. Each epoch has one owner. */
 import { must, type Write } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { OwnersWorld, type Wish, type Worker } from "../testing/owners-world.js";
@@ -119,9 +119,9 @@ function perform(world: OwnersWorld, it: Step): Worker {
 test(
   `${RUNS} random histories of three workers: an epoch has one owner, late writes never show, and their writers are told`,
   { timeout: 0 },
-  () => {
+  async () => {
     const counts = { steps: 0, refused: 0, fenced: 0, doubtful: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 15, maxLength: 60, size: "max" }), (history) => {
         const world = new OwnersWorld(WORKERS, scratch);
         try {

@@ -1,6 +1,6 @@
 /** Changes that cannot be applied, among others that can: in a batch from peers, in a snapshot, and in a checkpoint. */
 import { type Change, must, type SqlValue } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeDelta } from "../files/delta.js";
@@ -66,7 +66,7 @@ function withStores(schemas: readonly string[], use: (stores: readonly Replicate
 
 const WITH_READER = [...Array<string>(WRITERS).fill(LOOSE), STRICT];
 
-test("every change of a batch that can be applied is applied, and the others are listed with a reason until they are overwritten", () => {
+test("every change of a batch that can be applied is applied, and the others are listed with a reason until they are overwritten", async () => {
   const property = fc.property(items, (list) => {
     withStores(WITH_READER, (stores) => {
       const reader = must(stores.at(-1), "the reader");
@@ -83,10 +83,10 @@ test("every change of a batch that can be applied is applied, and the others are
       expect(reader.comparableDigest()).toEqual(expect.any(String));
     });
   });
-  fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: 25 });
 });
 
-test("a snapshot brings every row that this schema accepts", () => {
+test("a snapshot brings every row that this schema accepts", async () => {
   const property = fc.property(items, (list) => {
     withStores([LOOSE, STRICT], ([writer, reader]) => {
       const [from, to] = [must(writer, "a writer"), must(reader, "a reader")];
@@ -102,11 +102,11 @@ test("a snapshot brings every row that this schema accepts", () => {
       expect(rows(to)).toEqual(good);
     });
   });
-  fc.assert(property, { numRuns: 20 });
+  await fc.assert(property, { numRuns: 20 });
 });
 
 test("a checkpoint of an agent with quarantined changes restores every other row", async () => {
-  const property = fc.asyncProperty(items, items, async (before, later) => {
+  const property = fc.property(items, items, async (before, later) => {
     const path = scratch.newPath();
     const stores = WITH_READER.map((schema, i) =>
       openTestDatabase(i === WRITERS ? path : scratch.newPath(), i + 1, schema),

@@ -1,7 +1,7 @@
 /** An image and the deltas after it lead to exactly the state that they were taken of. */
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { type Holdings, holdingsHash, must, Ranges, Rng, type Write } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
@@ -62,7 +62,7 @@ describe("deltas", () => {
       { minLength: 5, maxLength: 40 },
     );
     await fc.assert(
-      fc.asyncProperty(history, async (steps) => {
+      fc.property(history, async (steps) => {
         const paths = [scratch.newPath(), scratch.newPath()] as const;
         const stores = [openTestDatabase(paths[0], 1, SCHEMA), openTestDatabase(paths[1], 2, SCHEMA)] as const;
         write(stores[0], [put("first", "x")]);

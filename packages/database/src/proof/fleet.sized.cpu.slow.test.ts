@@ -2,7 +2,7 @@
  * Compares stores with an oracle. Whatever happens, in whatever order, each store shows the greatest stamps that it
  * holds.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { FLEET_SCHEMA, fleetStep, perform, WALL_MS } from "../testing/fleet-steps.js";
@@ -23,7 +23,7 @@ test(
   async () => {
     let steps = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(fleetStep, { minLength: 20, maxLength: STEPS_MAX, size: "max" }), async (history) => {
+      fc.property(fc.array(fleetStep, { minLength: 20, maxLength: STEPS_MAX, size: "max" }), async (history) => {
         const fleet = new Fleet(NODES, FLEET_SCHEMA, WALL_MS, scratch);
         try {
           for (const step of history) {

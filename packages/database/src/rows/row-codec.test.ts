@@ -1,7 +1,7 @@
 /** Rows as bytes and hashes: rows survive encoding, defaults cost nothing, and digests add up like 64-bit integers. */
 import { type Change, MalformedError, must, type SqlValue } from "@patina/base";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { addHash, BUCKETS, sumText } from "../log/digest.js";
 import { tableOf } from "../tables/layout.js";
@@ -45,8 +45,8 @@ const row: fc.Arbitrary<RowChange> = fc
   .map((it) => (it.state === undefined ? it : { ...it, app: undefined, owner: undefined }));
 
 describe("states and keys", () => {
-  test("survive encoding, whatever their types", () => {
-    fc.assert(
+  test("survive encoding, whatever their types", async () => {
+    await fc.assert(
       fc.property(fc.array(value, { minLength: 4, maxLength: 4 }), (values) => {
         const read = decodeState(T, encodeState(T, values), 1000);
         expect(read).toEqual({ values, unknownColumns: [] });
@@ -102,8 +102,8 @@ describe("states and keys", () => {
 });
 
 describe("bodies", () => {
-  test("survive encoding, with tombstones and with stamps of their own", () => {
-    fc.assert(
+  test("survive encoding, with tombstones and with stamps of their own", async () => {
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 6 }), (rows) => {
         expect(decodeBody(encodeBody(rows, 5n), 5n, 6)).toEqual(rows);
       }),
@@ -126,9 +126,9 @@ describe("bodies", () => {
     expect(hexOf(encodeBody(rows, 5n))).toBe("04" + plain + tombstone + cut + owned);
   });
 
-  test("throw only MalformedError when they are damaged", FUZZ_TEST, () => {
+  test("throw only MalformedError when they are damaged", FUZZ_TEST, async () => {
     const broken = fc.tuple(fc.array(row, { maxLength: 4 }), fc.nat(), fc.nat(255), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(broken, bytes), (it) => {
         let raw = it instanceof Uint8Array ? it : encodeBody(it[0], 5n);
         if (!(it instanceof Uint8Array)) {
@@ -174,8 +174,8 @@ describe("bodies", () => {
 describe("the digest's arithmetic", () => {
   const hash = fc.bigInt(-(1n << 63n), (1n << 63n) - 1n);
 
-  test("adds and subtracts like 64-bit integers, in any order", () => {
-    fc.assert(
+  test("adds and subtracts like 64-bit integers, in any order", async () => {
+    await fc.assert(
       fc.property(fc.array(hash, { maxLength: 20 }), (hashes) => {
         const sums = new BigUint64Array(BUCKETS);
         const key = encodeKey(["k"]);

@@ -1,6 +1,6 @@
 /** The tokenizer finds words, names and strings where SQLite does, so that quotes and comments can hide nothing. */
 import { AppError } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isWord, nameOf, quoteName, statementsOf, tokenize } from "./tokens.js";
 
@@ -70,7 +70,7 @@ describe("tokens", () => {
     expect(() => tokenize(sql)).toThrow(AppError);
   });
 
-  test("tokens are in order and cover everything but blanks and comments, or tokenizing throws", () => {
+  test("tokens are in order and cover everything but blanks and comments, or tokenizing throws", async () => {
     const piece = fc.constantFrom(
       "a",
       " ",
@@ -93,7 +93,7 @@ describe("tokens", () => {
       "\ufeff",
       "é",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(piece, { maxLength: 30 }).map((it) => it.join("")),
         (sql) => {
@@ -118,8 +118,8 @@ describe("tokens", () => {
     );
   });
 
-  test("quoting keeps any name intact", () => {
-    fc.assert(
+  test("quoting keeps any name intact", async () => {
+    await fc.assert(
       fc.property(fc.string(), (name) => {
         const [token, ...rest] = tokenize(quoteName(name));
         expect([nameOf(token), rest.length]).toEqual([name, 0]);

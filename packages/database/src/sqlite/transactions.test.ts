@@ -21,7 +21,9 @@ test("commits the work and its mirrors together; if either fails, neither is wri
       at.exec("INSERT INTO mirrored VALUES (1)");
       if (isBroken) throw new Error("broken");
     },
-    reload: () => void reloads++,
+    reload: () => {
+      reloads++;
+    },
   };
   const transactions = new Transactions(db, [mirror], { isDurable: true });
   const work = (): void => transactions.run("FULL", (at) => void at.exec("INSERT INTO work VALUES (1)"));

@@ -1,6 +1,6 @@
 /** The steps in a history of several stores, as fast-check draws them, and their execution. */
 import { must, type SqlValue, type Write } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Fleet, Node } from "./fleet.js";
 
 export const FLEET_SCHEMA = `

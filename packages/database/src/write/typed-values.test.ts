@@ -1,6 +1,6 @@
 /** One rule for each type of column, in objects and in every place of a statement. */
 import type { SqlValue, Write } from "@patina/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { convertToColumnType } from "../tables/column-value.js";
 import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
@@ -90,9 +90,9 @@ test.each<[string, SqlValue, string]>([
     expect(resultOf(column, write)).toEqual([null, expect.stringContaining(why)]);
 });
 
-test("every floating-point number is accepted, with however many digits a program prints it", () => {
+test("every floating-point number is accepted, with however many digits a program prints it", async () => {
   const reals = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((it) => it !== 0);
-  fc.assert(
+  await fc.assert(
     fc.property(reals, (real) => {
       for (const text of [String(real), real.toPrecision(17), real.toExponential(18)]) {
         expect(convertToColumnType({ name: "r", kind: "real" }, text)).toBe(real);

@@ -106,7 +106,7 @@ async function withoutMainThread() {
   main.on("message", (message: ToMainThread) => seen.messages.push(message));
   const client = connect(at, "127.0.0.1");
   let rest: Buffer = Buffer.alloc(0);
-  client.on("data", (bytes) => {
+  client.on("data", (bytes: Buffer) => {
     for (
       rest = Buffer.concat([rest, bytes]);
       rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE();

@@ -24,7 +24,7 @@ export function serveConnection(socket: Socket, onMessage: (message: Buffer, cal
   const caller = callerAt(socket);
   let unparsed: Buffer = Buffer.alloc(0);
   socket.on("drain", () => socket.resume());
-  socket.on("data", (bytes) => {
+  socket.on("data", (bytes: Buffer) => {
     unparsed = Buffer.concat([unparsed, bytes]);
     while (unparsed.length >= LENGTH_BYTES) {
       const messageEnd = LENGTH_BYTES + unparsed.readUInt16BE();

@@ -1,7 +1,7 @@
 /** The encoding of names and addresses, and the reading of queries, against `dns-packet`. */
 import * as dns from "dns-packet";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   addressType,
@@ -18,7 +18,7 @@ import { questionFor } from "./testing/tiers.js";
 
 const canonical = (ip: string): string => new URL(`http://${ip.includes(":") ? `[${ip}]` : ip}`).host;
 
-test("any name and any address arrive as they are", () => {
+test("any name and any address arrive as they are", async () => {
   const label = fc.stringMatching(/^[A-Za-z0-9_ä-]{1,20}$/);
   const labels = fc.array(label, { minLength: 1, maxLength: 5 });
   const property = fc.property(labels, fc.oneof(fc.ipV4(), fc.ipV6()), (parts, ip) => {
@@ -30,7 +30,7 @@ test("any name and any address arrive as they are", () => {
     const [answer] = dns.decode(encodeReply(query, { code: CODE.NOERROR, answers })).answers as dns.StringAnswer[];
     expect([answer?.name, answer?.ttl, canonical(answer?.data ?? "")]).toEqual([name, 5, canonical(ip)]);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("a query that is cut short is not understood", () => {
@@ -39,7 +39,7 @@ test("a query that is cut short is not understood", () => {
     expect(readQuery(whole.subarray(0, length))).toBeUndefined();
 });
 
-test("a damaged query is not understood, or gets a reply that can be read", FUZZ_TEST, () => {
+test("a damaged query is not understood, or gets a reply that can be read", FUZZ_TEST, async () => {
   const whole = questionFor("web", "A", { bytes: 1232 });
   const property = fc.property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255))), (changes) => {
     const damaged = Buffer.from(whole);
@@ -48,5 +48,5 @@ test("a damaged query is not understood, or gets a reply that can be read", FUZZ
     const reply = query && dns.decode(encodeReply(query, { code: CODE.REFUSED }));
     expect(reply?.id).toBe(query?.id);
   });
-  fc.assert(property, searchOf(2000));
+  await fc.assert(property, searchOf(2000));
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { changeTextWithWeights } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { machinesAt } from "./answers.js";
 import { HistoryJournal } from "./journal.js";
@@ -22,7 +22,7 @@ const writes = fc.array(fc.tuple(fc.constantFrom("x", "y", "z"), fc.option(row, 
 
 test("each moment is right, or reported as missing", async () => {
   await fc.assert(
-    fc.asyncProperty(writes, fc.integer({ min: 1, max: 60 }), async (steps, changesMax) => {
+    fc.property(writes, fc.integer({ min: 1, max: 60 }), async (steps, changesMax) => {
       const journal = new HistoryJournal(":memory:", 0);
       steps.forEach(([id, written], atMs) =>
         journal.record([{ table: "machines", key: Buffer.from(id), id, atMs, row: written }]),
@@ -41,11 +41,11 @@ test("each moment is right, or reported as missing", async () => {
   );
 });
 
-test("a batch of any size records the same as its rows one by one", () => {
+test("a batch of any size records the same as its rows one by one", async () => {
   const write = fc.tuple(fc.constantFrom("machines", "jobs"), fc.nat(150), fc.option(row, { nil: undefined }));
   const size = { maxLength: 130, size: "max" } as const;
   const batch = fc.oneof(fc.array(write, size), fc.uniqueArray(write, { ...size, selector: ([, id]) => id }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { maxLength: 4 }), (batches) => {
       const [together, singly] = [new HistoryJournal(":memory:", 5), new HistoryJournal(":memory:", 5)];
       for (const rows of batches) {

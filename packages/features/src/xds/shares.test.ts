@@ -1,7 +1,7 @@
 /** How shares become localities, and the encodings that Envoy or gRPC would misread. */
 import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { localitiesOf } from "./localities.js";
 import { allowedInterpretations, interpretationsOf } from "./readings.js";
@@ -93,11 +93,11 @@ test("a token for one app reads neither another app through Consul's names, nor 
   expect(() => appsFor("web")).toThrow("web");
 });
 
-test("no weight is 0 or overflows, no locality comes twice, and priorities have no gap", () => {
+test("no weight is 0 or overflows, no locality comes twice, and priorities have no gap", async () => {
   const machine = fc.record({ weight: fc.oneof(fc.double(), fc.nat(3)), worker: fc.constantFrom("up", "down") });
   const options = fc.record({ spills: fc.boolean(), lost: fc.constantFrom("", ...NAMES) });
   const returns = new ReturnedRegions();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(machine), { maxLength: 3 }), options, (fleet, how) => {
       const all = returns.trackAndRename(localities(fleet, how), 1);
       const weights = all.flatMap(({ weight, targets }) => [weight, ...targets.map((it) => it.weight ?? 1)]);

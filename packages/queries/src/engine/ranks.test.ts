@@ -1,11 +1,11 @@
 /** Ranks keep rows in order, and change for few of them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ranksAfter } from "./ranks.js";
 
-test("ranks ascend, also where the present ones leave no room", () => {
+test("ranks ascend, also where the present ones leave no room", async () => {
   const present = fc.array(fc.option(fc.integer({ min: -20, max: 20 }), { nil: undefined }));
-  fc.assert(
+  await fc.assert(
     fc.property(present, (before) => {
       const ranks = ranksAfter(before);
       expect(ranks).toHaveLength(before.length);

@@ -28,7 +28,7 @@ type Stage =
 
 export class Job {
   readonly #options: JobOptions;
-  readonly #ended = deferred();
+  readonly #ended = Promise.withResolvers<void>();
   readonly #deadlineTimer: NodeJS.Timeout;
   readonly #onAbort = (): void => this.fail(cancelled(this.#options.work));
   #stage: Stage = { kind: "queued" };
@@ -95,11 +95,4 @@ export class Job {
     const waited = Math.round(stage.waitedMs);
     return waitedTooLong(work, `did not finish within ${deadlineMs} ms, of which it waited ${waited} ms for a process`);
   }
-}
-
-/** `Promise.withResolvers`, which Node 20 lacks. */
-export function deferred(): { promise: Promise<void>; resolve: () => void } {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((settle) => (resolve = settle));
-  return { promise, resolve };
 }

@@ -7,7 +7,7 @@
 import { type AppError, asAppError, assert, type SqlValue, type Statement } from "@patina/base";
 import type { PlannedSchema, TrialResult, SchemaChange } from "@patina/database";
 import { monotonicMs } from "@patina/system";
-import { deferred, Job } from "./job.js";
+import { Job } from "./job.js";
 import { type ProcessLimits, ReaderProcesses } from "./reader-processes.js";
 import type { Reader } from "./reader.js";
 import { streamBatches } from "./row-batches.js";
@@ -166,7 +166,7 @@ export class ReaderPool {
    */
   async #startJob(work: WorkKind, deadlineMs: number, { share: caller, signal }: Requester): Promise<RunningJob> {
     if (signal?.aborted === true) throw cancelled(work);
-    const turnGranted = deferred();
+    const turnGranted = Promise.withResolvers<void>();
     const leaveQueue = this.#queue.enqueue(caller, turnGranted.resolve);
     const queuedAtMs = monotonicMs();
     const job = new Job({ work, deadlineMs, signal, processes: this.#processes, leaveQueue });

@@ -1,5 +1,5 @@
 /** Which publications the index accepts. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hlcFromMs } from "@patina/base";
 import { defaultAdmissionConfig, Admission, type KnownRegion, type Publication } from "./admission.js";
@@ -69,7 +69,7 @@ test("limits the rows per region", () => {
   expect(door.judge("iad", rows(1), { ...known, rows: 101 }, at(0))?.code).toBe("too-many");
 });
 
-test("limits each region to its rate and burst over any period, whatever other regions do", () => {
+test("limits each region to its rate and burst over any period, whatever other regions do", async () => {
   const step = fc.record({ afterMs: fc.nat(3000), count: fc.nat(25), region: fc.constantFrom("iad", "fra") });
   const property = fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
     const door = new Admission(config);
@@ -92,5 +92,5 @@ test("limits each region to its rate and burst over any period, whatever other r
       }
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

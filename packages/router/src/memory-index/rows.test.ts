@@ -1,5 +1,5 @@
 /** Which rows may enter the map. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { SqlValue } from "@patina/base";
 import { validatePlacement, validateRegion, type PlacementRow, type RegionRow } from "./rows.js";
@@ -72,7 +72,7 @@ test("an agent with an unusable address is left out, and so are agents beyond th
   expect(validateRegion({ ...region, apis: many })).toMatchObject({ good: { apis: Array(64).fill("http://a") } });
 });
 
-test("random content never throws", () => {
+test("random content never throws", async () => {
   const value: fc.Arbitrary<SqlValue> = fc.oneof(
     fc.constant(null),
     fc.bigInt(-(1n << 63n), (1n << 63n) - 1n),
@@ -86,5 +86,5 @@ test("random content never throws", () => {
     validatePlacement({ app: a, region: b, class: c, epoch: d, hlc: e });
     validateRegion({ region: a, generation: b, heartbeatMs: c, apis: d, location: e, apps: a });
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

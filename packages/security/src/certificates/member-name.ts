@@ -107,10 +107,7 @@ function patinaUriOf(certificate: X509Certificate): string | undefined {
   return uris.length === 1 ? uris[0]?.slice("URI:".length) : undefined;
 }
 
-/**
- * Lists the subject alternative names. If they cannot be decoded, Node 20 returns null despite its types, and Node 24
- * throws.
- */
+/** Lists the subject alternative names. Node throws if they cannot be decoded. */
 function namesOf(certificate: X509Certificate): string[] {
   try {
     return certificate.subjectAltName?.split(", ") ?? [];

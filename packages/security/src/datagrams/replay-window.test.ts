@@ -1,16 +1,16 @@
 /** Compares the replay window with a simple model: the set of all counters seen. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { REPLAY_WINDOW, ReplayWindow } from "./replay-window.js";
 
 describe("a replay window", () => {
-  test("accepts each counter once, in any order, and none that is too old", () => {
+  test("accepts each counter once, in any order, and none that is too old", async () => {
     const step = fc.oneof(
       fc.integer({ min: -REPLAY_WINDOW - 40, max: 40 }),
       fc.integer({ min: -3, max: 3 }),
       fc.integer({ min: 0, max: 3 * REPLAY_WINDOW }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(2 ** 52), fc.array(step, { maxLength: 200 }), (first, steps) => {
         const window = new ReplayWindow();
         const seen = new Set<number>();

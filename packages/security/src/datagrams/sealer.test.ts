@@ -1,7 +1,7 @@
 /** A datagram is opened only if a member has sealed it for this cluster, and only once. */
 import { createHash } from "node:crypto";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { installKey, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "../keyring/keyring.js";
 import { PACKET_BYTES_MAX, SEAL_BYTES } from "./packet.js";
@@ -36,8 +36,8 @@ describe("a sealed datagram", () => {
     expect([late, late, early].map((it) => textOf(bob.open(it, NOW)))).toEqual(["b", "replayed", "boot-ahead"]);
   });
 
-  test("opens to the original bytes of any size, and is 58 bytes longer", () => {
-    fc.assert(
+  test("opens to the original bytes of any size, and is 58 bytes longer", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: PACKET_BYTES_MAX - SEAL_BYTES }), (bytes) => {
         const packet = alice.seal(bytes);
         expect(packet.length).toBe(bytes.length + SEAL_BYTES);
@@ -109,21 +109,25 @@ describe("refused without a trace", () => {
     expect(refused(bob.seal(TEXT))).toBe("reflected");
   });
 
-  test("plaintext, random data, and a datagram that was truncated, extended or changed in any bit", FUZZ_TEST, () => {
-    const refusals = new Set<string>();
-    const damaged = fc.oneof(
-      fc.uint8Array({ maxLength: 1400 }),
-      fc.nat(2 ** 16).map((n) => cut(alice.seal(TEXT), n)),
-      fc.nat(2 ** 16).map((n) => flip(alice.seal(TEXT), n)),
-      fc.uint8Array({ minLength: 1, maxLength: 40 }).map((tail) => Buffer.concat([alice.seal(TEXT), tail])),
-    );
-    fc.assert(
-      fc.property(damaged, (packet) => void refusals.add(refused(packet))),
-      searchOf(2000),
-    );
-    expect(refusals).toEqual(new Set(["not-sealed", "foreign-cluster", "unknown-epoch", "forged", "boot-ahead"]));
-    expect(textOf(bob.open(alice.seal(TEXT), NOW))).toBe(TEXT.toString());
-  });
+  test(
+    "plaintext, random data, and a datagram that was truncated, extended or changed in any bit",
+    FUZZ_TEST,
+    async () => {
+      const refusals = new Set<string>();
+      const damaged = fc.oneof(
+        fc.uint8Array({ maxLength: 1400 }),
+        fc.nat(2 ** 16).map((n) => cut(alice.seal(TEXT), n)),
+        fc.nat(2 ** 16).map((n) => flip(alice.seal(TEXT), n)),
+        fc.uint8Array({ minLength: 1, maxLength: 40 }).map((tail) => Buffer.concat([alice.seal(TEXT), tail])),
+      );
+      await fc.assert(
+        fc.property(damaged, (packet) => void refusals.add(refused(packet))),
+        searchOf(2000),
+      );
+      expect(refusals).toEqual(new Set(["not-sealed", "foreign-cluster", "unknown-epoch", "forged", "boot-ahead"]));
+      expect(textOf(bob.open(alice.seal(TEXT), NOW))).toBe(TEXT.toString());
+    },
+  );
 });
 
 test("a limited number of senders is remembered, and their replays are refused", () => {

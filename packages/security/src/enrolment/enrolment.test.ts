@@ -1,7 +1,7 @@
 /** Join tokens and applications as they arrive from outside, and the spellings of a host. */
 import { asAppError } from "@patina/base";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createMemberKey } from "../certificates/authority.js";
 import { Issuer } from "../testing/issuer.js";
@@ -21,7 +21,7 @@ test("a changed token is refused, or says the same", FUZZ_TEST, async () => {
       (read) => JSON.stringify(read) === JSON.stringify(original) && read.authorityKey.equals(original.authorityKey),
       (thrown: unknown) => asAppError(thrown).code === "join-token-refused",
     );
-  await fc.assert(fc.asyncProperty(changes, isHarmless), searchOf(300));
+  await fc.assert(fc.property(changes, isHarmless), searchOf(300));
 });
 
 test("an application's node follows from its key, and its address has one spelling", async () => {

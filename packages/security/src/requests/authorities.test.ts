@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { Issuer } from "../testing/issuer.js";
 import { readAuthorities } from "./authorities.js";
@@ -77,7 +77,7 @@ test("random files affect only their own regions", async () => {
     fc.nat(iad.certificate.length - 2).map((end) => iad.certificate.slice(0, end)),
     fc.nat(iad.certificate.length - 40).map((at) => iad.certificate.slice(0, at) + iad.certificate.slice(at + 30)),
   );
-  const property = fc.asyncProperty(fc.dictionary(name, content, { maxKeys: 8 }), async (files) => {
+  const property = fc.property(fc.dictionary(name, content, { maxKeys: 8 }), async (files) => {
     const home = mkdtempSync(join(dir, "random-"));
     for (const [region, text] of Object.entries(files)) writeFileSync(join(home, `${region}.crt`), text);
     for (const [region, { certificate }] of good) writeFileSync(join(home, `${region}.crt`), certificate);

@@ -51,7 +51,12 @@ test("an error or a death fails only its own request", async () => {
 
 test("a frozen process is killed and cleaned up after, and a busy one is not", async () => {
   let cleanUps = 0;
-  const work = new OneShotProcess(program, "drilling", { silentSecondsMax: 5, cleanUp: async () => void cleanUps++ });
+  const work = new OneShotProcess(program, "drilling", {
+    silentSecondsMax: 5,
+    cleanUp: async () => {
+      cleanUps++;
+    },
+  });
   const busy = new OneShotProcess(program, "drilling", { silentSecondsMax: 5 }).run("computes");
   await expect(work.run("freezes")).rejects.toThrow("no sign of life for 5 s");
   expect([await busy, await work.run("next"), cleanUps]).toEqual(["computes", "next", 1]);

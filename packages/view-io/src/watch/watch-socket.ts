@@ -29,7 +29,9 @@ type WatchRequest = z.infer<typeof watchRequest>;
 const request = z.union([watchRequest, z.strictObject({ unwatch: z.string().min(1).max(255) })]);
 
 export function watchSocket(watches: Watches): SocketHandler {
-  const serve: SocketHandler = (socket, caller, quotaKey) => void new WatchSocket(watches, socket, caller, quotaKey);
+  const serve: SocketHandler = (socket, caller, quotaKey) => {
+    new WatchSocket(watches, socket, caller, quotaKey);
+  };
   // Connecting needs the permission `discover`. `checksApps` declares that the handler checks access to each app.
   return Object.assign(serve, { need: { right: "discover", checksApps: true } as const });
 }

@@ -1,6 +1,6 @@
 /** A watched app, compared with a model that sees only the events. */
 import { defaultEndpointRules } from "@patina/endpoints";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Missing, PlacedRegion } from "@patina/placement";
 import { AppWatch, type WatchConfig, type WatchEvent } from "./app-watch.js";
@@ -128,7 +128,7 @@ describe("a watched app", () => {
   });
 });
 
-test("a watcher that is slow or reconnects ends with the current state, in its order", () => {
+test("a watcher that is slow or reconnects ends with the current state, in its order", async () => {
   const name = fc.constantFrom(...places.keys());
   const step = fc.oneof(
     fc.record({ what: fc.constant("set" as const), region: name, machines: fc.nat(2) }),
@@ -160,5 +160,5 @@ test("a watcher that is slow or reconnects ends with the current state, in its o
     if (now === undefined || !("snapshot" in now)) throw new Error("no snapshot");
     expect([...seen.values()]).toEqual(now.snapshot.regions);
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });

@@ -1,6 +1,6 @@
 /** A patch leads from one state to the next, whatever they are. */
 import { defaultEndpointRules } from "@patina/endpoints";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AnyPart, FleetPart, PartPatch, RegionPart } from "./messages.js";
 import { columnsOf, shortPart } from "./parts.js";
@@ -46,14 +46,14 @@ const textOf = (value: unknown): string =>
 test.each([
   ["a region", regionPart as fc.Arbitrary<unknown> as fc.Arbitrary<RegionPart>],
   ["a router", fleetPart as fc.Arbitrary<unknown> as fc.Arbitrary<FleetPart>],
-])("of the parts of %s", (_, part: fc.Arbitrary<AnyPart>) => {
+])("of the parts of %s", async (_, part: fc.Arbitrary<AnyPart>) => {
   const property = fc.property(part, part, fc.constantFrom(undefined, COLUMNS), (before, after, columns) => {
     const formOf = (it: AnyPart): AnyPart => sent(columns === undefined ? it : shortPart(it, columns));
     const patch: PartPatch = sent(patchOf(before, after, columns) ?? {});
     expect(textOf(applyPatch(formOf(before), patch))).toBe(textOf(formOf(after)));
     expect(patchOf(after, sent(after), columns)).toBeUndefined();
   });
-  fc.assert(property, { seed: 1, numRuns: 2000 });
+  await fc.assert(property, { seed: 1, numRuns: 2000 });
 });
 
 test("a patch of another state is refused", () => {

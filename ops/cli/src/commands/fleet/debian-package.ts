@@ -25,6 +25,7 @@ const DEBIAN_MAGIC = `${AR_MAGIC}debian-binary`;
 const CONTROL_BYTES_MAX = 64 << 20;
 /** A host that has just booted may still be installing updates. */
 const APT_LOCK_SECONDS = 120;
+const APT_FLAGS = `-qq -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=${APT_LOCK_SECONDS}`;
 
 /** Where the header of an archive's entry has the name and the size, and the multiple to which contents are padded. */
 const AR = { headerBytes: 60, nameEnd: 16, sizeStart: 48, sizeEnd: 58, radix: 10, padding: 2 };
@@ -107,14 +108,29 @@ export function receiveScript(bytes: Buffer): string {
   return `deb=$tmp/patina.deb; cat >"$deb"; chmod 644 "$deb"; echo "${sha256(bytes)}  $deb" | sha256sum --check --quiet`;
 }
 
+/**
+ * Returns a script that downloads the packages that `$deb` needs and the host lacks, and names them in `$missing`. It
+ * installs nothing. A new host may have no package lists yet, or outdated ones.
+ */
+export function fetchDependenciesScript(): string {
+  const needed = `dpkg-deb --field "$deb" Depends | tr , '\\n' | sed 's/^ *//; s/ .*//'`;
+  const status = `dpkg-query --show --showformat '\${db:Status-Status}' "$name" 2>/dev/null`;
+  const download = `apt-get install ${APT_FLAGS} --download-only $missing >&2`;
+  return [
+    `missing=; for name in $(${needed}); do [ "$(${status})" = installed ] || missing="$missing $name"; done`,
+    `[ -z "$missing" ] || ${download} 2>/dev/null || { apt-get update -qq >&2 || true; ${download}; }`,
+  ].join("; ");
+}
+
 /** With `replacesAny`, the package also replaces a later version, or another build of the same version. */
 export function installStep(bytes: Buffer, { replacesAny = false } = {}): Step {
-  const flags = `-qq -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=${APT_LOCK_SECONDS}${replacesAny ? " --allow-downgrades --reinstall" : ""}`;
+  const flags = `${APT_FLAGS}${replacesAny ? " --allow-downgrades --reinstall" : ""}`;
   const script = [
     temporaryDirScript(),
     receiveScript(bytes),
     // After a power cut during an installation, apt refuses to run until dpkg has replayed its journal.
     '[ -z "$(ls /var/lib/dpkg/updates)" ] || dpkg --configure patina >/dev/null 2>&1 || true',
+    fetchDependenciesScript(),
     // If apt wrote to the connection, losing it would kill dpkg halfway.
     `status=0; DEBIAN_FRONTEND=noninteractive apt-get install ${flags} "$deb" >"$tmp/log" 2>&1 || status=$?`,
     'cat "$tmp/log"; exit $status',

@@ -141,7 +141,8 @@ export class Disks {
       const delta = takeDelta(database, manifestHoldings(parent), path);
       if (delta.kind !== "delta") continue;
       const facts = factsOfCheckpoint(delta.facts, taker, { level: "d0", atMs, parent });
-      return void (await takeCheckpoint({ objects, cluster: CLUSTER, path, facts }));
+      await takeCheckpoint({ objects, cluster: CLUSTER, path, facts });
+      return;
     }
     const facts = factsOfCheckpoint(await takeImage(database, path), taker, { level: "base", atMs });
     await takeCheckpoint({ objects, cluster: CLUSTER, path, facts });

@@ -7,7 +7,7 @@ import { placementWrites } from "@patina/router";
 import { expect, test } from "vitest";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { type IndexState, IndexTable } from "./index-table.js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const schemaSql = readFileSync(new URL("../../../../../global/schema/010-placements.sql", import.meta.url), "utf8");
 const WALL_MS = 1_800_000_000_000;
@@ -30,7 +30,7 @@ const write = fc.record({
 });
 const step = fc.oneof({ weight: 4, arbitrary: write }, { weight: 1, arbitrary: fc.constant("told" as const) });
 
-test("the model and the store have the same rows after any sequence of writes and exchanges", () => {
+test("the model and the store have the same rows after any sequence of writes and exchanges", async () => {
   const dir = mkdtempSync(join(SCRATCH_DIR, "patina-model-"));
   let databases = 0;
   const twice = (): Twice => {
@@ -61,7 +61,7 @@ test("the model and the store have the same rows after any sequence of writes an
       for (const { database } of both) database.close();
     }
   });
-  fc.assert(property, { numRuns: 120 });
+  await fc.assert(property, { numRuns: 120 });
   rmSync(dir, { recursive: true });
 });
 

@@ -1,7 +1,7 @@
 /** Compares the model of a region's data with the store and the shipped schema, as far as a publisher can see. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
@@ -30,7 +30,7 @@ const write = fc.record({
 });
 const step = fc.oneof({ weight: 4, arbitrary: write }, { weight: 1, arbitrary: fc.constant("told" as const) });
 
-test("the model and the store give the same classes after any sequence of writes and exchanges", () => {
+test("the model and the store give the same classes after any sequence of writes and exchanges", async () => {
   const dir = mkdtempSync(join(SCRATCH_DIR, "patina-model-"));
   let databases = 0;
   const twice = (): Twice => {
@@ -63,7 +63,7 @@ test("the model and the store give the same classes after any sequence of writes
       for (const { database } of both) database.close();
     }
   });
-  fc.assert(property, { numRuns: 120 });
+  await fc.assert(property, { numRuns: 120 });
   rmSync(dir, { recursive: true });
 });
 

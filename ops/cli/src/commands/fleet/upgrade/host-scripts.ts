@@ -5,7 +5,13 @@
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { agentServiceOf, DEFAULT_DIRECTORIES } from "@patina/provisioning";
 import { z } from "zod";
-import { type DebianPackage, receiveScript, temporaryDirScript, versionOf } from "../debian-package.js";
+import {
+  type DebianPackage,
+  fetchDependenciesScript,
+  receiveScript,
+  temporaryDirScript,
+  versionOf,
+} from "../debian-package.js";
 import { quoted, type Step } from "../ssh.js";
 import type { HostState, Role, UnitState } from "./plan.js";
 
@@ -87,20 +93,27 @@ export function logStep(service: string): Step {
 
 /**
  * Lets the package's own command judge the host's settings, with the variables that systemd would give each unit. Unless
- * the package is installed, it is unpacked beside the installed one, because /tmp may forbid running programs.
+ * the package is installed, it is unpacked beside the installed one, because /tmp may forbid running programs. So are the
+ * libraries that it needs and the host lacks.
  *
  * The check gets an empty directory as its store, so that an outage of the real store cannot delay a downgrade.
  */
 export function trialStep(clusters: readonly string[], target: DebianPackage, isInstalled: boolean): Step {
-  const unpack = `${receiveScript(target.bytes)}; dpkg-deb --extract "$deb" "$tmp/files"; home=$tmp/files${HOME}/package`;
+  const unpack = `${receiveScript(target.bytes)}; dpkg-deb --extract "$deb" "$tmp/files"; home=$tmp/files${HOME}/package
+${fetchDependenciesScript()}
+for name in $missing; do
+  for file in /var/cache/apt/archives/"$name"_*.deb; do [ ! -e "$file" ] || dpkg-deb --extract "$file" "$tmp/needed"; done
+done`;
   const script = `${temporaryDirScript(HOME)}
 ${isInstalled ? `home=${HOME}/package` : unpack}
 mkdir "$tmp/store"
+libraries=$(echo "$tmp"/needed/usr/lib/*-linux-gnu)
 try() {
   label=$1 unit=$2 variables=$3; shift 3; rm -f "$tmp/out"; status=0
   systemd-run --quiet --collect -p Type=oneshot -p TimeoutStartSec=${CHECK_SECONDS} -p "StandardOutput=file:$tmp/out" \\
     -p "Environment=$(systemctl show --value -p Environment "$unit")" -p "EnvironmentFile=-$variables" \\
-    env "PATINA__CHECKPOINT__STORE=file://$tmp/store" "$home/node" "$home/ops/cli/bin/patina.js" "$@" 2>"$tmp/err" || status=$?
+    env "LD_LIBRARY_PATH=$libraries" "PATINA__CHECKPOINT__STORE=file://$tmp/store" \\
+    "$home/node" "$home/ops/cli/bin/patina.js" "$@" 2>"$tmp/err" || status=$?
   [ -e "$tmp/out" ] || { cat "$tmp/err" >&2; exit 1; }
   printf '\\n@@ %s %s\\n' "$label" $status; cat "$tmp/out"
 }

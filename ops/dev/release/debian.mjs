@@ -1,5 +1,6 @@
 /** Builds the Debian package, which brings its own Node because Debian 12 has only Node 18. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { machine } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { layOutPrograms, SQLITE_BINARIES } from "./programs.mjs";
@@ -50,7 +51,9 @@ function librariesNeededBy(installed) {
   mkdirSync(join(cwd, "debian"), { recursive: true });
   writeFileSync(join(cwd, "debian/control"), "");
   const paths = binaries.map((path) => join(installed, path));
-  return run("dpkg-shlibdeps", ["-O", ...paths], { cwd }).replace("shlibs:Depends=", "");
+  // A compiler from elsewhere may have put its own libraries first, and no package owns those.
+  const debianLibraries = `-l/usr/lib/${machine()}-linux-gnu`;
+  return run("dpkg-shlibdeps", ["-O", debianLibraries, ...paths], { cwd }).replace("shlibs:Depends=", "");
 }
 
 export function packDebian(tree, revision, dir) {

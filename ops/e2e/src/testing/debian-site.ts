@@ -1,6 +1,7 @@
 /** Bare Debian hosts with systemd and SSH, and the computer of an operator who is an ordinary user with sudo. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
+import { machine } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import {
@@ -22,6 +23,8 @@ import { onTestFinished } from "vitest";
 export const OPERATOR = "alice";
 export const SETTLES_WITHIN_MS = 120_000;
 const BUCKET_URL = "http://laptop.internal:9000";
+/** Earlier releases build their package with the first compiler and libraries that they find, but it must run on Debian. */
+const DEBIAN_TOOLCHAIN = ["CC=/usr/bin/gcc", "CXX=/usr/bin/g++", `LD_LIBRARY_PATH=/usr/lib/${machine()}-linux-gnu`];
 
 /**
  * A script for the release step `deb`, without the tools that the other steps need. Releases before 0.6.0 name no exact
@@ -52,8 +55,8 @@ export async function presentPackage(): Promise<string> {
 
 export async function releasedPackage(release: Release): Promise<string> {
   const dir = buildRelease(release);
-  if (packageIn(dir) === undefined)
-    await outputOf(runCommand("env", ["-C", dir, process.execPath, "--input-type=module", "-e", packScript(release)]));
+  const script = [process.execPath, "--input-type=module", "-e", packScript(release)];
+  if (packageIn(dir) === undefined) await outputOf(runCommand("env", ["-C", dir, ...DEBIAN_TOOLCHAIN, ...script]));
   return must(packageIn(dir), `the Debian package of ${release}`);
 }
 

@@ -39,6 +39,7 @@ test.each<[what: string, sql: string, ignored?: string[]]>([
   ["a check that the rows fail", table("c INTEGER NOT NULL DEFAULT 0 CHECK (a > 10)")],
   ["a default that SQLite gives to new rows in another form", table("c TEXT DEFAULT 1.10")],
   ["such a default with an exponent", table("c TEXT DEFAULT -1e2")],
+  ["such a default with a space after its sign", table("c TEXT DEFAULT - 1.10")],
   ["such a default beyond the range of integers", table("c TEXT DEFAULT 9223372036854775808")],
   ["a table by the same name in another case", FIRST.replace("TABLE t", "TABLE T"), ["t"]],
   ["a column by the same name in another case", FIRST.replace(" a INTEGER", " A INTEGER"), ["t.a"]],

@@ -126,7 +126,7 @@ function addColumn(db: Database, table: TableSchema, column: Column): void {
 /** Whether the default is a decimal number that the column stores as a text with another spelling. */
 function isRespeltDecimal(db: Database, table: TableSchema, { name, defaultValue }: Column): boolean {
   const readDefault = db.prepare("SELECT dflt_value FROM pragma_table_info(?) WHERE name = ?").pluck();
-  const written = (readDefault.get(rowsTable(table.name), name) as string | null)?.replace(/^\+/, "") ?? "";
+  const written = (readDefault.get(rowsTable(table.name), name) as string | null)?.replace(/^\+|\s/g, "") ?? "";
   return typeof defaultValue === "string" && /^-?(\.|\d[\d_]*[.e])/i.test(written) && written !== defaultValue;
 }
 

@@ -18,6 +18,12 @@ const [purpose = "develop"] = process.argv.slice(2);
 const TSC = [process.execPath, "node_modules/typescript/bin/tsc", "-b", "--pretty", "false"];
 const FIX = "Fix the errors above and run it again.";
 
+const NODE_MIN = 26;
+if (Number.parseInt(process.versions.node, 10) < NODE_MIN) {
+  process.stderr.write(`Patina needs Node.js ${NODE_MIN} or later, but this is Node.js ${process.versions.node}.\n`);
+  process.exit(1);
+}
+
 await takeTurn(root);
 const withTools = purpose !== "run";
 // An install by npm itself must not start another. Only a global one, and `npm pack` in a fresh clone, arrive here without dependencies.

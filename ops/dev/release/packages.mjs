@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { OLDEST_CLIENT_NODE } from "./nodes.mjs";
 import { layOutPrograms } from "./programs.mjs";
 import { out, root, run, version } from "./run.mjs";
 
@@ -42,8 +43,7 @@ export function packClient(dir) {
     version,
     description: "The TypeScript client for Patina, a multi-region service discovery system.",
     license,
-    // The client runs inside its users' programs, which must not have to change their runtime for it.
-    engines: { node: ">=20.19" },
+    engines: { node: `>=${OLDEST_CLIENT_NODE}` },
     type: "module",
     types: "./index.d.ts",
     exports: { ".": { types: "./index.d.ts", default: "./index.js" }, "./package.json": "./package.json" },

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { manualBlocks } from "@patina/testkit";
+import { fetchNode, OLDEST_CLIENT_NODE } from "./nodes.mjs";
 import { root, run, say } from "./run.mjs";
 import { emptyProject } from "./try-npm.mjs";
 
@@ -28,8 +29,13 @@ export function tryClient(client, archive, dir) {
     run(process.execPath, [...tsc, "--module", module, "typed.mts"], { cwd });
 
   run("tar", ["-xzf", archive, "-C", dir]);
-  const env = { PATH: join(dir, basename(archive, ".tar.gz"), "bin") + delimiter + process.env["PATH"] };
+  const programs = [join(dir, basename(archive, ".tar.gz")), fetchNode(OLDEST_CLIENT_NODE)].map((it) =>
+    join(it, "bin"),
+  );
+  const env = { PATH: [...programs, process.env["PATH"]].join(delimiter) };
   cpSync(join(root, "packages/client/examples/with-agent.mjs"), join(cwd, "with-agent.mjs"));
   assert.match(run("sh", ["-c", printed("An agent for your tests")], { cwd, env }), / pass 1\b/);
-  say(`ok   ${client}: ${Math.ceil(statSync(client).size / 1024)} KiB; its types hold, and the manual's test passes`);
+  say(
+    `ok   ${client}: ${Math.ceil(statSync(client).size / 1024)} KiB; its types hold, and the manual's test passes on Node ${OLDEST_CLIENT_NODE}`,
+  );
 }

@@ -108,31 +108,38 @@ export function receiveScript(bytes: Buffer): string {
   return `deb=$tmp/patina.deb; cat >"$deb"; chmod 644 "$deb"; echo "${sha256(bytes)}  $deb" | sha256sum --check --quiet`;
 }
 
+/** After a power cut during an installation, apt refuses to run until dpkg has replayed its journal. */
+const REPLAY_JOURNAL = '[ -z "$(ls /var/lib/dpkg/updates)" ] || dpkg --configure patina >/dev/null 2>&1 || true';
+
 /**
- * Returns a script that downloads the packages that `$deb` needs and the host lacks, and names them in `$missing`. It
- * installs nothing. A new host may have no package lists yet, or outdated ones.
+ * Returns a script that downloads the packages that `$deb` needs and the host lacks, but does not install them. It sets
+ * `$missing` to their names, and `$arch` to the host's architecture. A new host may have no package lists yet.
  */
 export function fetchDependenciesScript(): string {
   const needed = `dpkg-deb --field "$deb" Depends | tr , '\\n' | sed 's/^ *//; s/ .*//'`;
-  const status = `dpkg-query --show --showformat '\${db:Status-Status}' "$name" 2>/dev/null`;
+  const states = `dpkg-query --show --showformat '\${db:Status-Status} \${Architecture}\\n' "$name" 2>/dev/null`;
   const download = `apt-get install ${APT_FLAGS} --download-only $missing >&2`;
   return [
-    `missing=; for name in $(${needed}); do [ "$(${status})" = installed ] || missing="$missing $name"; done`,
-    `[ -z "$missing" ] || ${download} 2>/dev/null || { apt-get update -qq >&2 || true; ${download}; }`,
+    "arch=$(dpkg --print-architecture); missing=",
+    `for name in $(${needed}); do ${states} | grep -qxE "installed ($arch|all)" || missing="$missing $name"; done`,
+    `if [ -n "$missing" ]; then ${REPLAY_JOURNAL}`,
+    `${download} 2>/dev/null || { apt-get update -qq >&2 || true; ${download}; }; fi`,
   ].join("; ");
 }
 
 /** With `replacesAny`, the package also replaces a later version, or another build of the same version. */
 export function installStep(bytes: Buffer, { replacesAny = false } = {}): Step {
-  const flags = `${APT_FLAGS}${replacesAny ? " --allow-downgrades --reinstall" : ""}`;
+  const flags = replacesAny ? " --allow-downgrades --reinstall" : "";
+  const install = `DEBIAN_FRONTEND=noninteractive apt-get install ${APT_FLAGS}`;
   const script = [
     temporaryDirScript(),
     receiveScript(bytes),
-    // After a power cut during an installation, apt refuses to run until dpkg has replayed its journal.
-    '[ -z "$(ls /var/lib/dpkg/updates)" ] || dpkg --configure patina >/dev/null 2>&1 || true',
+    REPLAY_JOURNAL,
     fetchDependenciesScript(),
+    // apt cannot replace a package that is only unpacked because it lacks a dependency, so the dependencies come first.
+    `install() { [ -z "$missing" ] || ${install} --mark-auto $missing || true; ${install}${flags} "$deb"; }`,
     // If apt wrote to the connection, losing it would kill dpkg halfway.
-    `status=0; DEBIAN_FRONTEND=noninteractive apt-get install ${flags} "$deb" >"$tmp/log" 2>&1 || status=$?`,
+    'status=0; install >"$tmp/log" 2>&1 || status=$?',
     'cat "$tmp/log"; exit $status',
   ];
   return { what: "installing the package", script: script.join("; "), input: bytes };

@@ -102,7 +102,7 @@ export function trialStep(clusters: readonly string[], target: DebianPackage, is
   const unpack = `${receiveScript(target.bytes)}; dpkg-deb --extract "$deb" "$tmp/files"; home=$tmp/files${HOME}/package
 ${fetchDependenciesScript()}
 for name in $missing; do
-  for file in /var/cache/apt/archives/"$name"_*.deb; do [ ! -e "$file" ] || dpkg-deb --extract "$file" "$tmp/needed"; done
+  for file in /var/cache/apt/archives/"$name"_*_"$arch".deb; do [ ! -e "$file" ] || dpkg-deb --extract "$file" "$tmp/needed"; done
 done`;
   const script = `${temporaryDirScript(HOME)}
 ${isInstalled ? `home=${HOME}/package` : unpack}

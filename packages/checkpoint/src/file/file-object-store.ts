@@ -24,7 +24,7 @@ import {
 import { isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import type { Access } from "./access.js";
 import { fileStoreError } from "./file-errors.js";
-import { accessOf, type Folder, applyAccess, inFolder } from "./folder.js";
+import { accessOf, type Folder, applyAccess, followLateSharing, inFolder } from "./folder.js";
 import { tryReadingAndWritingIn, tryWritingIn } from "./permission-trial.js";
 
 export const TMP = ".tmp";
@@ -54,7 +54,9 @@ export class FileObjectStore implements ObjectStore {
     const writeInto = async (folder: Folder): Promise<"created" | "exists"> =>
       this.#temporaries.withFile(bytes, accessOf(folder), async (temporary) => {
         await this.#temporaries.deleteAbandonedOnce(temporary);
-        return linkIfAbsent(temporary, join(folder.path, basename(key)));
+        const result = await linkIfAbsent(temporary, join(folder.path, basename(key)));
+        await followLateSharing(folder, temporary);
+        return result;
       });
     // `inFolder` creates any missing folders first.
     return this.#withErrorContext("write", key, async () => inFolder(this.#root, folderNames, writeInto));

@@ -176,6 +176,22 @@ export async function applyAccess(handle: FileHandle, access: Access): Promise<v
   if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, UNCHANGED_ID));
 }
 
+/**
+ * Shares a new file if `patina checkpoint share` has passed its folder during the write. Root leaves that to the command,
+ * because it must not reopen a file by a name that another user could have replaced.
+ */
+export async function followLateSharing(folder: Folder, file: string): Promise<void> {
+  if (process.geteuid?.() === 0 || isSharedWithGroup(folder.stats)) return;
+  const access = accessOf(await folderFromPath(folder.path));
+  if (access === undefined) return;
+  const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW);
+  try {
+    await applyAccess(handle, access);
+  } finally {
+    await handle.close();
+  }
+}
+
 async function setGroupAndMode(handle: FileHandle, created: Stats, access: Access): Promise<void> {
   if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(UNCHANGED_ID, access.gid));
   // If the entry did not get its parent's group, keep the entry private. Otherwise the wrong group would gain access.

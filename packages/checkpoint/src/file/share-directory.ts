@@ -45,6 +45,9 @@ export async function shareDirectory(root: string, gid: number): Promise<ShareRe
     try {
       refuseOtherContent(root, await readdir(`${DESCRIPTORS}/${handle.fd}`));
       await shareTree(handle, root, gid, report);
+      // A write that began before its parent was shared creates a private folder, which the first pass may have missed.
+      report.skipped.length = 0;
+      await shareTree(handle, root, gid, report);
     } finally {
       await handle.close();
     }
@@ -92,7 +95,9 @@ async function shareTree(handle: FileHandle, name: string, gid: number, report: 
 /** Reaches the folder's entries through its descriptor in /proc. `name` is the folder's real path, for messages. */
 async function shareChildren(handle: FileHandle, name: string, gid: number, report: ShareReport): Promise<void> {
   const path = `${DESCRIPTORS}/${handle.fd}`;
-  for (const entry of await readdir(path, { withFileTypes: true })) {
+  const entries = await readdir(path, { withFileTypes: true });
+  // Files move from `.tmp` into the other folders, so they must have the group before those folders are listed.
+  for (const entry of entries.sort((a, b) => Number(b.name === TMP) - Number(a.name === TMP))) {
     if (!shouldShare(entry.name)) continue;
     const childName = join(name, entry.name);
     if (!entry.isFile() && !entry.isDirectory()) {

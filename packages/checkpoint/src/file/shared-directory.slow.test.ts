@@ -3,6 +3,7 @@ import { execFile, spawnSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
+  existsSync,
   linkSync,
   lstatSync,
   mkdirSync,
@@ -212,4 +213,19 @@ describe("sharing an existing store", needsOtherUsers(), () => {
     await expect(shareDirectory(dir, GROUP)).rejects.toMatchObject({ code: "bad-request" });
     expect([rightsOf(dir), rightsOf(store)]).toEqual(["0:0 755", "61001:61001 755"]);
   });
+});
+
+test("sharing reaches the files that are being written meanwhile", needsOtherUsers(), async () => {
+  makeStore(FIRST.uid, FIRST.uid, 0o700);
+  const writeUntilStopped = `Promise.all(Array.from({ length: 32 }, async (_, writer) => {
+    for (let n = 0; (await store.head("v1/stop")) === undefined; n++) await put("v1/iad/" + writer + "/" + n);
+  }))`;
+  const writing = as(FIRST, writeUntilStopped);
+  const countFolders = (): number =>
+    existsSync(join(store, "v1/iad")) ? readdirSync(join(store, "v1/iad")).length : 0;
+  await expect.poll(countFolders).toBe(32);
+  await shareDirectory(store, GROUP);
+  await as(FIRST, 'put("v1/stop")');
+  await writing;
+  expect(rightsInStore()).toEqual([`${FIRST.uid}:${GROUP} 2770`, `${FIRST.uid}:${GROUP} 660`]);
 });

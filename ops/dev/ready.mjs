@@ -19,7 +19,8 @@ const TSC = [process.execPath, "node_modules/typescript/bin/tsc", "-b", "--prett
 const FIX = "Fix the errors above and run it again.";
 
 const NODE_MIN = 26;
-if (Number.parseInt(process.versions.node, 10) < NODE_MIN) {
+// A program on an older Node.js may install this package from git for its client. npm then only warns.
+if (purpose !== "pack" && Number.parseInt(process.versions.node, 10) < NODE_MIN) {
   process.stderr.write(`Patina needs Node.js ${NODE_MIN} or later, but this is Node.js ${process.versions.node}.\n`);
   process.exit(1);
 }

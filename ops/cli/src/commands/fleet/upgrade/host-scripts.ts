@@ -93,8 +93,8 @@ export function logStep(service: string): Step {
 
 /**
  * Lets the package's own command judge the host's settings, with the variables that systemd would give each unit. Unless
- * the package is installed, it is unpacked beside the installed one, because /tmp may forbid running programs. So are the
- * libraries that it needs and the host lacks.
+ * the package is installed, it is unpacked beside the installed one, because /tmp may forbid running programs. Any
+ * library that the host lacks is unpacked there too.
  *
  * The check gets an empty directory as its store, so that an outage of the real store cannot delay a downgrade.
  */

@@ -95,6 +95,17 @@ test.each<[string, string, string[], KeyPair?]>([
   expect(await get("/cached", headers, pair)).toContain(outcome);
 });
 
+test.each([
+  ["/a/%2e%2e/normal", HOST],
+  [String.raw`/a\normal`, HOST],
+  ["*", HOST],
+  ["/normal", "Host: a:b:c"],
+])("the invalid URL %s with %s gets a code and a remedy", async (path, hostHeader) => {
+  const [head, body = ""] = (await get(path, [hostHeader])).split("\r\n\r\n");
+  expect(head).toContain("400 Bad Request");
+  expect(JSON.parse(body)).toMatchObject({ code: "bad-request", hint: expect.stringContaining("Host") });
+});
+
 test("a cached signed header works only at the address for which it was signed", async () => {
   const request: ApiRequest = {
     method: "GET",

@@ -1,11 +1,11 @@
 /**
- * Writes error responses directly to a socket, for requests that never reach a route, such as a rejected WebSocket
- * upgrade or a request with oversized headers. These responses have the same JSON format as the errors of routes,
- * because they are the only explanation that the client gets. A request that is invalid HTTP, or that times out, gets
- * at most a status without a body.
+ * Responds to requests that never reach a route, such as a rejected WebSocket upgrade or a request with oversized
+ * headers. These responses have the same JSON format as the errors of routes, because they are the only explanation
+ * that the client gets. A request that is invalid HTTP, or that times out, gets at most a status without a body.
  */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
+import { RequestError } from "@hono/node-server";
 import { AppError } from "@patina/base";
 import { problemResponse } from "../problem.js";
 
@@ -34,6 +34,14 @@ export function refuseLargeHeaders(stream: Socket, headerBytesMax: number): void
   if (refused.has(stream)) return;
   const message = `the path and the headers have more than ${headerBytesMax} bytes`;
   void refuse(new AppError("headers-too-large", message, { hint: "Send long values in the body." }), stream);
+}
+
+/** Hono's server rejects a path or a `Host` that a proxy might read differently, and would send an empty body. */
+export function responseToUnrouted(thrown: unknown): Response {
+  if (!(thrown instanceof RequestError)) return problemResponse(thrown);
+  const hint =
+    "Send a Host of the form NAME:PORT, and a path without backslashes or percent-encoded . and .. segments.";
+  return problemResponse(new AppError("bad-request", `the request's URL is invalid: ${thrown.message}`, { hint }));
 }
 
 /**

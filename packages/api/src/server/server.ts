@@ -16,7 +16,7 @@ import { type DirectRoute, withFastPath } from "./direct-route.js";
 import { limitHeadersAfterOffers, ServerRequest } from "./offers.js";
 import { limitPipelining } from "./pipelining.js";
 import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
-import { refuseUnreadable } from "./refusal.js";
+import { refuseUnreadable, responseToUnrouted } from "./refusal.js";
 import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
 import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js";
 
@@ -106,7 +106,7 @@ function requestListener(app: Hono, extra: ExtraHandlers, { pipelinedMax }: Serv
   // response which is ready at once is sent without further delay.
   const fetchFromApp: Parameters<typeof getRequestListener>[0] =
     anonymous === undefined ? app.fetch : (request, env) => app.fetch(request, { ...env, anonymous });
-  const serveWithHono = getRequestListener(fetchFromApp, { hostname: "localhost" });
+  const serveWithHono = getRequestListener(fetchFromApp, { hostname: "localhost", errorHandler: responseToUnrouted });
   const honoListener: typeof serveWithHono = (request, response) => {
     // Hono discards the rest of a refused body, so that the connection can be used again. The web stream that the route
     // has stopped reading would pause the request, and Hono would then close a connection that the client has reused.

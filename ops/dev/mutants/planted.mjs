@@ -277,6 +277,13 @@ export const PLANTED = [
     test: "ops/sim/src/explore/turns/turns.test.ts",
   },
   {
+    name: "the last agent of a restore serves before it has caught up",
+    file: "packages/backup/src/turns/settling.ts",
+    from: "|| !mayLackWrites(facts);",
+    to: "|| true;",
+    test: "packages/backup/src/turns/settling.test.ts",
+  },
+  {
     name: "a settling worker's old lists hide a deploy",
     file: "packages/view/src/worker/borrowed-region.ts",
     from: "own.prefersOldLists?.() === true ||",

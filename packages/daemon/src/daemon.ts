@@ -269,6 +269,7 @@ export class Daemon {
     handlers?: ExtraHandlers,
   ): Promise<void> {
     this.access.signOutgoingRequests();
+    await this.#replication.turns.untilMayServe();
     for (const feature of features) await feature.start(context, this.config);
     await serveApi(this.#parts, this.agent, context.routes, handlers);
     this.#replication.turns.isServing = true;

@@ -81,6 +81,11 @@ export class RestoreTurns {
     void this.#settle(context, new Arriving(context, note));
   }
 
+  /** Resolves at once unless the agent is settling. */
+  async untilMayServe(): Promise<void> {
+    await this.#arriving?.untilMayServe();
+  }
+
   close(): void {
     clearInterval(this.#timer);
     this.#arriving?.stop();

@@ -2,9 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { Fleet, type Host, outputOf, THREE_HOSTS, until } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Fleet, type Host, outputOf, succeeds, THREE_HOSTS, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { workerInTurn } from "../testing/restores.js";
+import { putMachines } from "../testing/schedulers.js";
 
 const SAMPLE_MS = 200;
 const APPS = ["at-iad-1", "at-iad-2", "at-iad-3"];
@@ -92,6 +93,29 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     await rollingBack;
     await expect.poll(drain, { timeout: 30_000 }).toMatchObject({ listing: [], unasked: [] });
     await first.client.call(API.resumeHost);
+    await untilListed(fleet);
+  });
+
+  test("the last agent's first response has the machines that were deployed during its restart", async () => {
+    const [first, second, last] = await Promise.all([
+      workerInTurn(fleet, 0),
+      workerInTurn(fleet, 1),
+      workerInTurn(fleet, 2),
+    ]);
+    const rollingBack = rollBack("--keep-leased");
+    await expect
+      .poll(async () => (await second.client.call(API.getReadiness)).restore, { timeout: 120_000 })
+      .toBe("settling");
+    await last.kill();
+    await until("writes have resumed", async () => succeeds(putMachines(first, ["deployed-1"], "deployed")));
+    // Catching up then takes longer than the rest of the start, as it does on a busy host.
+    await fleet.delay([last], 400);
+    onTestFinished(async () => fleet.delay([last], 0));
+    last.launch();
+    let firstResponse = "down";
+    await until("the last agent responds", async () => (firstResponse = await lookUp(last, "deployed")) !== "down");
+    expect(firstResponse).toBe("found passing");
+    await rollingBack;
     await untilListed(fleet);
   });
 

@@ -32,6 +32,8 @@ export const TURN_LIMITS = {
   rejoinMs: 3500,
   /** How long an agent believes that its peers have left it behind, once none of them responds any more. */
   hearsayMs: 30_000,
+  /** How long a restarted agent keeps its listeners closed while it catches up with the peers that are back. */
+  catchUpMs: 10_000,
   /** How long the holders of leases are awaited once all agents are back. Their leases expire by then. */
   leasesMs: 10_000,
   /** The time that a writer gets to repair its rows after it has reconnected. */

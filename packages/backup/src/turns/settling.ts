@@ -29,6 +29,8 @@ export interface Settling {
   readonly outstandingSinceMs: number;
   /** The others have finished without this agent, which therefore catches up as after any start. */
   readonly isLate: boolean;
+  /** Whether it may open its listeners. Until then, clients use the other agents, as they did during its restart. */
+  readonly mayServe: boolean;
   readonly acceptsWrites: boolean;
   readonly isFinished: boolean;
 }
@@ -66,6 +68,7 @@ export function beginSettling(peers: readonly string[], nowMs: number): Settling
     outstanding: "agents",
     outstandingSinceMs: nowMs,
     isLate: false,
+    mayServe: false,
     acceptsWrites: false,
     isFinished: false,
   };
@@ -77,6 +80,7 @@ export function advanceSettling(before: Settling, facts: SettlingFacts): Settlin
   const unjoined = before.unjoined.filter((node) => !caughtUp.has(node));
   const agents = judgeAgents(unjoined, before, facts);
   const awaited = isLate ? [] : agents.awaited;
+  const mayServe = before.mayServe || nowMs - before.startedMs >= TURN_LIMITS.catchUpMs || !mayLackWrites(facts);
   const isOverLimit = nowMs - before.startedMs >= TURN_LIMITS.settleMs;
   const outstanding = awaited.length > 0 ? "agents" : facts.writers(agents.lost);
   const outstandingSinceMs = outstanding === before.outstanding && isServing ? before.outstandingSinceMs : nowMs;
@@ -88,9 +92,19 @@ export function advanceSettling(before: Settling, facts: SettlingFacts): Settlin
     outstanding,
     outstandingSinceMs,
     isLate,
+    mayServe,
     acceptsWrites: before.acceptsWrites || isOverLimit || awaited.length === 0 || areOldListsGone(awaited, facts),
-    isFinished: isOverLimit || nowMs - outstandingSinceMs >= PATIENCE_MS[outstanding],
+    isFinished: isOverLimit || (mayServe && nowMs - outstandingSinceMs >= PATIENCE_MS[outstanding]),
   };
+}
+
+/**
+ * The peers that are back may have accepted a whole deploy during this agent's restart, and they lend no lists while
+ * they settle. A peer that is still in line holds the writes up, and lends its own lists.
+ */
+function mayLackWrites({ place, peers, caughtUp }: SettlingFacts): boolean {
+  if (place.polled.some((node) => stands(peers[node], "in-line"))) return false;
+  return place.polled.some((node) => !caughtUp.has(node) && (peers[node] === undefined || stands(peers[node], "back")));
 }
 
 function judgeAgents(

@@ -34,6 +34,7 @@ export class Arriving {
   /** Whether this agent was running at the commit. */
   readonly #wasRunning: boolean;
   readonly #refusesWritesAtFirst: boolean;
+  readonly #mayServe = Promise.withResolvers<void>();
   #state: Settling;
   /** Since when clients have been able to write. */
   #resumedMs: number | undefined;
@@ -91,6 +92,11 @@ export class Arriving {
     return { alive: membersAmong(expected, this.#known), dead: membersAmong([...lost], this.#known) };
   }
 
+  /** Also resolves after `stop`. */
+  async untilMayServe(): Promise<void> {
+    return this.#mayServe.promise;
+  }
+
   /** Resolves to true when the agent has settled, and to false after `stop`. */
   async run(isServing: () => boolean): Promise<boolean> {
     const isOneLine = this.#note.running.length <= TURN_LIMITS.lineLength;
@@ -109,6 +115,7 @@ export class Arriving {
   stop(): void {
     this.#isStopped = true;
     this.#polls.stop();
+    this.#mayServe.resolve();
   }
 
   #decide(isServing: boolean): void {
@@ -121,6 +128,7 @@ export class Arriving {
     const writers = (lost: readonly string[]): Exclude<Outstanding, "agents"> => this.#writers(lost);
     const facts = { nowMs, place: this.#place, peers, caughtUp, isCombining, isServing, writers };
     this.#state = advanceSettling(this.#state, facts);
+    if (this.#state.mayServe) this.#mayServe.resolve();
     if (this.#state.acceptsWrites && isServing) this.#resumedMs ??= nowMs;
     // A peer that has joined is polled until it has said whether it combines the lists.
     const unjoined = new Set(this.#state.unjoined);

@@ -78,7 +78,7 @@ export function isLeftBehind(agent: Agent): boolean {
 export function acceptsWrites(agent: Agent): boolean {
   if (agent.stage === "unaware") return agent.hearsayMs === undefined;
   if (agent.departure !== undefined) return agent.hasResumed === true;
-  return agent.stage === "settled" || agent.settling?.acceptsWrites === true;
+  return agent.stage === "settled" || (agent.settling?.mayServe === true && agent.settling.acceptsWrites);
 }
 
 export function progressOf(agent: Agent, cluster: Cluster): PeerProgress {
@@ -93,6 +93,7 @@ export function progressOf(agent: Agent, cluster: Cluster): PeerProgress {
     case "dead":
       return "silent";
     case "settling":
+      if (agent.settling?.mayServe !== true) return "exited";
       return isCombining(cluster) ? "combining" : "switched";
     case "settled":
       return "settled";
@@ -176,8 +177,8 @@ function settle(agent: Agent, cluster: Cluster, seen: ReadonlyMap<string, PeerPr
   // Catching up takes longer than a poll.
   const joined = agents.filter((it) => isNew(it) && nowMs > agent.sinceMs + 500 && nowMs > it.sinceMs);
   const caughtUp = new Set(joined.map(({ node }) => node));
-  const facts = { nowMs, place, peers: agent.peers, caughtUp, isCombining: isCombining(cluster), isServing: true };
-  agent.settling = advanceSettling(before, { ...facts, writers: () => "rows" });
+  const facts = { nowMs, place, peers: agent.peers, caughtUp, isCombining: isCombining(cluster) };
+  agent.settling = advanceSettling(before, { ...facts, isServing: before.mayServe, writers: () => "rows" });
   if (agent.settling.isFinished) Object.assign(agent, { stage: "settled", peers: {} });
 }
 

@@ -94,6 +94,8 @@ export class PublisherDriver {
     const summary = { ...defaultPublisherConfig.summary, holdDownMs };
     const config = { ...defaultPublisherConfig, summary };
     this.#regionReader = new DatabaseView(daemon);
+    // Peers hear from this agent before `start`, and must not elect it while it is catching up.
+    daemon.reportFitnessToPublish(() => isFitToPublish(this.#regionReader));
     // `globals` is the number of routers.
     this.#stateMachine = new Publisher({ view: this.#regionReader, generation, globals: routerUrls().length, config });
     this.#routers = routers;
@@ -102,7 +104,6 @@ export class PublisherDriver {
 
   start(addressColumn = defaultEndpointRules.addressColumn): void {
     this.#registerHealthWarnings(addressColumn);
-    this.#daemon.reportFitnessToPublish(() => isFitToPublish(this.#regionReader));
     this.#daemon.onEvent((event) => this.#onAgentEvent(event));
     this.#dispatch({ kind: "start" });
     this.#examineChangedApps();

@@ -77,6 +77,8 @@ export interface Sighting {
   readonly sinceMs: number;
   /** Whether any poll has found the peer in the new generation. */
   readonly wasBack?: boolean;
+  /** Set if the agent saw this before its restart, and no poll has ended since. */
+  readonly isFromLastProcess?: boolean;
 }
 
 /** By node id. A peer has no entry until its first poll has ended. */

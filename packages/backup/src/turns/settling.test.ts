@@ -1,7 +1,7 @@
 /** When a switched agent accepts writes. The explorer in ops/sim plays whole rollbacks, but only with this release. */
 import { expect, test } from "vitest";
-import { type PeerProgress, placeOf, sighted, TURN_LIMITS } from "./line.js";
-import { advanceSettling, beginSettling, canCombine } from "./settling.js";
+import { type PeerProgress, placeOf, sighted, type Sighting, type Sightings, TURN_LIMITS } from "./line.js";
+import { advanceSettling, beginSettling, canCombine, type SettlingFacts } from "./settling.js";
 
 test.each<[PeerProgress, PeerProgress, boolean]>([
   ["combining", "exited", true],
@@ -22,28 +22,51 @@ test.each<[PeerProgress, PeerProgress, boolean]>([
   expect(settling.acceptsWrites).toBe(acceptsWrites);
 });
 
-test.each<[PeerProgress, PeerProgress | undefined, number, boolean]>([
-  ["combining", "combining", 0, false],
-  ["settled", "settled", 0, false],
-  ["combining", undefined, 0, false], // The first poll has not ended.
-  ["waiting", "combining", 0, true],
-  ["combining", "silent", 0, true],
-  ["combining", "blocked", 0, true],
-  ["combining", "exited", 0, true],
-  ["combining", "combining", TURN_LIMITS.catchUpMs, true],
-])("with a joined peer %s and another one %s, the listeners open after %i ms: %s", (joined, other, nowMs, mayServe) => {
-  const settling = advanceSettling(beginSettling(["b", "c"], 0), {
-    nowMs,
+/** Whether an agent that has caught up with none of its peers opens its listeners. */
+function mayServeBeside(peers: Sightings, changes: Partial<SettlingFacts> = {}): boolean {
+  const { mayServe, isFinished } = advanceSettling(beginSettling(["b", "c"], 0), {
+    nowMs: 0,
     place: placeOf("a", ["a", "b", "c"]),
-    peers: { b: sighted(undefined, joined, 0), ...(other && { c: sighted(undefined, other, 0) }) },
-    caughtUp: new Set(["b"]),
+    peers,
+    caughtUp: new Set(),
     isCombining: true,
     isServing: false,
     writers: () => "nothing",
+    ...changes,
   });
-  expect(settling.mayServe).toBe(mayServe);
-  // Finishing would end the wait too.
-  expect(settling).not.toMatchObject({ mayServe: false, isFinished: true });
+  return mayServe || isFinished;
+}
+
+const seen = (progress: PeerProgress): Sighting => sighted(undefined, progress, 0);
+
+test.each<[PeerProgress, PeerProgress, boolean]>([
+  ["combining", "combining", false],
+  ["combining", "silent", false],
+  ["settled", "settled", false],
+  ["settled", "waiting", false],
+  ["combining", "waiting", true],
+  ["exited", "silent", true],
+  ["blocked", "blocked", true],
+])("with one peer %s and the other %s, an agent serves before it has caught up: %s", (b, c, mayServe) => {
+  expect(mayServeBeside({ b: seen(b), c: seen(c) })).toBe(mayServe);
+});
+
+test("an agent serves only once it has polled each peer since its restart", () => {
+  const remembered = { ...seen("silent"), isFromLastProcess: true };
+  expect(mayServeBeside({ b: seen("exited") })).toBe(false);
+  expect(mayServeBeside({ b: seen("exited"), c: remembered })).toBe(false);
+  expect(mayServeBeside({ b: seen("exited"), c: sighted(remembered, "silent", 0) })).toBe(true);
+});
+
+test("the wait ends with the catching up or its limit, and does not apply unless writes resume early", () => {
+  const peers = { b: seen("combining"), c: seen("combining") };
+  const changes: Partial<SettlingFacts>[] = [
+    { caughtUp: new Set(["b"]) },
+    { caughtUp: new Set(["b", "c"]) },
+    { nowMs: TURN_LIMITS.catchUpMs },
+    { isCombining: false },
+  ];
+  expect(changes.map((it) => mayServeBeside(peers, it))).toEqual([false, true, true, true]);
 });
 
 test("lists are combined only in a single line that keeps the leased rows of its workers", () => {

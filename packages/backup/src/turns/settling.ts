@@ -99,12 +99,18 @@ export function advanceSettling(before: Settling, facts: SettlingFacts): Settlin
 }
 
 /**
- * The peers that are back may have accepted a whole deploy during this agent's restart, and they lend no lists while
- * they settle. A peer that is still in line holds the writes up, and lends its own lists.
+ * Peers that combine their lists may have accepted a whole deploy during this agent's restart, and they lend nothing
+ * while they settle.
  */
-function mayLackWrites({ place, peers, caughtUp }: SettlingFacts): boolean {
-  if (place.polled.some((node) => stands(peers[node], "in-line"))) return false;
-  return place.polled.some((node) => !caughtUp.has(node) && (peers[node] === undefined || stands(peers[node], "back")));
+function mayLackWrites({ isCombining, place, peers, caughtUp }: SettlingFacts): boolean {
+  if (!isCombining) return false;
+  const sightings = place.polled.map((node) => peers[node]);
+  // A peer in line holds the writes up, unless it has lined up again after the others went on without it.
+  const hasSettledPeer = sightings.some((it) => it?.progress === "settled");
+  if (!hasSettledPeer && sightings.some((it) => stands(it, "in-line"))) return false;
+  const mayBeBack = (peer: Sighting | undefined): boolean =>
+    peer === undefined || peer.isFromLastProcess === true || stands(peer, "back");
+  return place.polled.some((node) => !caughtUp.has(node) && mayBeBack(peers[node]));
 }
 
 function judgeAgents(

@@ -50,7 +50,7 @@ export class Arriving {
     this.#place = placeOf(self, running);
     const missing = Object.entries(missingSinceMs(note)).map(([node, sinceMs]): [string, Sighting] => [
       node,
-      { progress: "silent", first: "silent", sinceMs },
+      { progress: "silent", first: "silent", sinceMs, isFromLastProcess: true },
     ]);
     this.#polls = new PeerPolls(context, note, Object.fromEntries(missing));
     this.#wasRunning = running.includes(self);

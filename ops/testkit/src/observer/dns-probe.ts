@@ -5,6 +5,8 @@ import type { Ask, Question } from "./probe.js";
 
 /** Each machine is the first one of an answer in turn, so any two full turns have all of them. */
 const TURNS = 2;
+/** How often one collection may begin again with its full number of queries. */
+const RESTARTS_MAX = 3;
 /** Of one answer. */
 const RECORDS_MAX = 16;
 
@@ -24,17 +26,22 @@ function askFor(name: string, question: Question, isOfOneRegion: boolean): Ask {
   let cachedMs = 0;
   return async (running) => {
     const seen = new Set<string>();
-    let [expected, region]: [typeof running, string | undefined] = [running, undefined];
+    let [expected, listed, restarts] = [running, "", 0];
     for (let queries = 0; queries <= TURNS * running.length; queries++) {
       const records = await query();
       // Its client has nothing, whatever others were told.
       if (records === undefined || records.length === 0)
         return { endpoints: [], isAbsent: records === undefined, cachedMs };
       cachedMs = Math.max(...records.map(({ ttl }) => ttl)) * 1000;
-      const nearest = running.find(({ ip }) => records.some(({ address }) => address === ip))?.worker.cluster;
-      if (isOfOneRegion && nearest !== region) {
+      const answered = running.filter(({ ip }) => records.some(({ address }) => address === ip));
+      const inReply = [...new Set(answered.map(({ worker }) => worker.cluster))];
+      const regions = isOfOneRegion ? inReply.slice(0, 1) : inReply.toSorted();
+      // A region that leaves or joins the answers during a collection would seem to lack some of its machines.
+      if (regions.join() !== listed) {
+        listed = regions.join();
         seen.clear();
-        [expected, region] = [running.filter(({ worker }) => worker.cluster === nearest), nearest];
+        if (restarts++ <= RESTARTS_MAX) queries = 0;
+        if (isOfOneRegion) expected = running.filter(({ worker }) => regions.includes(worker.cluster));
       }
       for (const { address } of records) seen.add(address);
       if (expected.every(({ ip }) => seen.has(ip))) break;

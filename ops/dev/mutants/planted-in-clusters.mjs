@@ -103,6 +103,20 @@ export const PLANTED_IN_CLUSTERS = [
     test: SEEDS,
   },
   {
+    name: "agent: a merge holds the versions after a future-dated one",
+    file: `${AGENT}/replica/incoming-snapshot.ts`,
+    from: "this.#coveredFrom(origin, version));",
+    to: "Ranges.of(version, version));",
+    test: `${AGENT}/replica/clocks.test.ts`,
+  },
+  {
+    name: "agent: future-dated versions cause one merge after another",
+    file: `${AGENT}/replica/merge-planner.ts`,
+    from: "this.#skippedVersions = merged.skippedVersions;",
+    to: "",
+    test: `${AGENT}/replica/clocks.test.ts`,
+  },
+  {
     name: "agent: frames of a superseded process are still read",
     file: `${AGENT}/streams/duplicate-peer.ts`,
     from: "const olderStreams = [...starts].filter(([, start]) => isLater(latest, start));",

@@ -32,6 +32,10 @@ test("future-dated changes keep their dependencies, although their writer was ta
   expect(runSeed(1995060046).problems).toEqual([]);
 });
 
+test("a future-dated version that a merge has skipped never counts as held (seed 607088415)", () => {
+  expect(runSeed(607088415).problems).toEqual([]);
+});
+
 test("members drop dependencies on a lost node's versions, even if all members have such dependencies", () => {
   const { problems, paths } = runSeed(1, { plan: lostWithEarlyChanges() });
   expect(problems).toEqual([]);

@@ -26,6 +26,21 @@ describe("clocks", () => {
     expect(a.events.some(({ kind }) => kind === "clock-ahead")).toBe(false);
   });
 
+  test("a merge holds nothing beyond a future-dated version, and is not repeated for the rest", () => {
+    const b = net.add(2);
+    net.aheadMs.set("10.0.0.2:1", 40_000);
+    net.run(3000);
+    net.put(2, 0, "kept", "v");
+    for (let i = 1; i <= 2 * net.config.gossip.snapshotAgainFromVersions; i++) net.put(2, i, "overwritten", `v${i}`);
+    net.run(1000);
+    const a = net.add(1);
+    net.run(15_000);
+    expect(a.database.holdings().get(originOf(2))?.head ?? 0).toBe(0);
+    expect(a.events.filter((it) => it.kind === "merge" && it.state === "done")).toHaveLength(1);
+    net.run(60_000);
+    expectEqual(a.database, b.database);
+  });
+
   test("reports a clock that is an hour ahead once", () => {
     const a = net.add(1);
     net.add(2);

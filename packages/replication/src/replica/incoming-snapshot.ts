@@ -14,6 +14,7 @@ import {
   type OriginId,
   type PurgeRecord,
   Ranges,
+  VERSION_MAX,
 } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { DatabasePort, MergesPort } from "../ports.js";
@@ -41,7 +42,7 @@ export class IncomingSnapshot {
   /** The versions that the snapshot covers: those that its sender held. */
   #coveredVersions: ReadonlyMap<OriginId, Ranges>;
   /**
-   * The versions of which a row was skipped, because it was dated too far ahead or its table rejected it. Normal
+   * The versions that have a row which its table rejected, and those from an origin's first future-dated row on. Normal
    * replication fetches these versions later.
    */
   readonly skippedVersions = new Map<OriginId, Ranges>();
@@ -154,16 +155,24 @@ export class IncomingSnapshot {
     const latestTimestamp = this.#earlyChanges.latestAccepted(now, this.#database.highWater());
     const timelyChanges = changes.filter(({ hlc }) => hlc <= latestTimestamp);
     const { rows, quarantined, conflicts } = this.#database.join(timelyChanges, dependencies);
-    for (const { origin, version, hlc } of changes) if (hlc > latestTimestamp) this.#noteSkipped(origin, version);
-    for (const { change } of quarantined) this.#noteSkipped(change.origin, change.version);
+    // Later versions are future-dated too, but may have no rows left to show it. Holding those would leave a gap, which
+    // counts as held once the writer is taken for lost.
+    for (const { origin, version, hlc } of changes)
+      if (hlc > latestTimestamp) this.#noteSkipped(origin, this.#coveredFrom(origin, version));
+    for (const { change } of quarantined) this.#noteSkipped(change.origin, Ranges.of(change.version, change.version));
     const effects: ReplicaEffect[] = conflicts.map(event);
     if (rows.length > 0) effects.push(event({ kind: "changed", source: "remote", rows }));
     return effects;
   }
 
-  #noteSkipped(origin: OriginId, version: number): void {
-    const earlier = this.skippedVersions.get(origin) ?? Ranges.empty;
-    this.skippedVersions.set(origin, Ranges.of(version, version).union(earlier));
+  /** This version, and the later ones that the snapshot covers. */
+  #coveredFrom(origin: OriginId, version: number): Ranges {
+    const later = (this.#coveredVersions.get(origin) ?? Ranges.empty).intersect(Ranges.of(version, VERSION_MAX));
+    return later.union(Ranges.of(version, version));
+  }
+
+  #noteSkipped(origin: OriginId, versions: Ranges): void {
+    this.skippedVersions.set(origin, versions.union(this.skippedVersions.get(origin) ?? Ranges.empty));
   }
 
   // After the last piece.
@@ -218,7 +227,7 @@ export class IncomingSnapshot {
 
   /**
    * Records the merged versions as received, except for those that this database wrote itself. If the sender held
-   * versions 1-50, and a row of version 7 was skipped, the merge has brought 1-6 and 8-50.
+   * versions 1-50, and a row of version 7 was rejected, the merge has brought 1-6 and 8-50.
    */
   recordVersions(): void {
     const versions = new Map<OriginId, Ranges>();

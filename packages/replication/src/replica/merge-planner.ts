@@ -8,7 +8,7 @@
  * One cause of different rows is a fork. A database that had written version 8 is restored from a copy that ends at 7,
  * and writes a different version 8. The database then has rows that its peers lack, and they have rows that it lacks.
  */
-import { type Holdings, type NodeId, type Now, versionsBeyond } from "@patina/base";
+import { type Holdings, type NodeId, type Now, Ranges, versionsBeyond } from "@patina/base";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
@@ -24,6 +24,8 @@ export class MergePlanner {
   readonly offers: Offers;
   /** A merge has ended, and the versions written meanwhile are still being fetched. */
   #isCatchingUp = false;
+  /** What the last merge skipped. Another merge would skip it too, so it does not make this replica far behind. */
+  #skippedVersions: Merged["skippedVersions"] = new Map();
   /** The peers to merge because their rows differ, in the order in which they were queued. */
   readonly #differingPeers = new Set<NodeId>();
   /** How many merges in a row have brought no new rows. */
@@ -82,6 +84,7 @@ export class MergePlanner {
   /** Plans what follows a finished merge. Throws `store-failed`. */
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#isCatchingUp = true;
+    this.#skippedVersions = merged.skippedVersions;
     this.#updateDifferingAfter(merged, now);
     if (merged.reason !== "lost-writer") return [];
     this.lostWriterRepair.onMerged(merged, now);
@@ -132,7 +135,7 @@ export class MergePlanner {
       if (isThisDatabase) continue;
       const missing = versionsBeyond(peerVersions, this.#database.held.get(writer));
       this.offers.note(writer, missing, now);
-      missingCount += missing.size;
+      missingCount += missing.subtract(this.#skippedVersions.get(writer) ?? Ranges.empty).size;
     }
     return missingCount;
   }

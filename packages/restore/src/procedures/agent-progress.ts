@@ -55,6 +55,10 @@ export class AgentPoller {
     return this.#ask().catch((thrown: unknown) => progressAfter(asAppError(thrown)));
   }
 
+  get isClosed(): boolean {
+    return this.#closed.signal.aborted;
+  }
+
   close(): void {
     this.#closed.abort();
   }

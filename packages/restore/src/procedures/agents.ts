@@ -22,6 +22,8 @@ interface Followed {
   /** Only agents that are known to be running are waited for. Any other agent is added as soon as it responds. */
   isAwaited: boolean;
   progress?: Progress;
+  /** The poll that is under way. */
+  polling?: Promise<void> | undefined;
 }
 
 /**
@@ -53,7 +55,11 @@ export async function switchAgentsToGeneration(
   try {
     for (; ; await delay(POLL_MS)) {
       const pending = followed.filter(({ progress }) => progress?.condition !== "ready");
-      await mapLimited(pending, async (it) => pollAndReport(it, patience, say));
+      await mapLimited(pending, async (it) => {
+        it.polling ??= pollAndReport(it, patience, say).finally(() => (it.polling = undefined));
+        // Each poll of a dead host runs into its timeout, which must not delay the news of the other agents.
+        if (it.progress?.condition !== "silent") await it.polling;
+      });
       await watch.poll(Math.max(0, ...pending.map(({ progress }) => progress?.laterGeneration ?? 0)));
       if (patience.isOver(monotonicMs())) break;
     }
@@ -70,6 +76,7 @@ export async function switchAgentsToGeneration(
 async function pollAndReport(followed: Followed, patience: Patience, say: RestoreCluster["say"]): Promise<void> {
   const { agent, poller } = followed;
   const progress = await poller.poll();
+  if (poller.isClosed) return;
   followed.isAwaited ||= progress.condition !== "silent";
   if (followed.isAwaited) patience.observe(agent.api, progress.condition, monotonicMs());
   // A finding's text may change with every attempt, and the result quotes the last one.

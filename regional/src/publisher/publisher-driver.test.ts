@@ -119,3 +119,19 @@ test("a replaced region logs one error, and stops sending", async () => {
     driver.stop();
   }
 });
+
+test("an agent tells its peers that it cannot publish while it settles, even before its publisher has started", () => {
+  let isSettling = true;
+  let isFit: (() => boolean) | undefined;
+  const daemon = Object.assign(
+    processOf(() => undefined),
+    {
+      replica: replicaStateOf({ ...CURRENT_REPLICA, isSettling: () => isSettling }),
+      reportFitnessToPublish: (report: () => boolean) => (isFit = report),
+    },
+  );
+  new PublisherDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined }).stop();
+  expect(isFit?.()).toBe(false);
+  isSettling = false;
+  expect(isFit?.()).toBe(true);
+});

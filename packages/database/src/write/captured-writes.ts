@@ -104,7 +104,8 @@ export class CapturedWrites {
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const rowNow = rows.read(key, keyBytes);
     if (rowNow === undefined) return pendingDeletion(rows, touched);
-    return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, rowNow));
+    const written = rows.replaceNegativeZeros(key, rowNow, touched.hasSignedKey);
+    return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, written));
   }
 
   #pendingUpsert(rows: TableRows, touched: TouchedRow, rowNow: StoredRow): PendingRow | undefined {

@@ -343,3 +343,33 @@ describe("versions read back", () => {
     expect(a.apps.latestTimestamp("t", "web")).toBe(changeOf(gone)?.hlc);
   });
 });
+
+describe("a negative zero", () => {
+  const Z = `CREATE TABLE t (id REAL NOT NULL, n INTEGER NOT NULL, r REAL DEFAULT 1, i INTEGER DEFAULT -0.0, untyped,
+    PRIMARY KEY (id, n));`;
+  const ZEROS = { id: -0, n: -0, r: -0, i: -0, untyped: -0 };
+
+  test.each<[string, (database: ReplicatedDatabase) => WriteOutcome]>([
+    ["an object", (it) => put(it, row(ZEROS))],
+    ["text in an object", (it) => put(it, row({ ...ZEROS, id: "-0.0", r: "-0.0", i: "-0.0" }))],
+    ["parameters", (it) => sql(it, ["REPLACE INTO t VALUES (?, ?, ?, ?, ?)", ...Object.values(ZEROS)])],
+    ["a default", (it) => sql(it, ["REPLACE INTO t (id, n, r, untyped) VALUES (-0.0, -0.0, -0.0, -0.0)"])],
+    ["arithmetic", (it) => sql(it, ["UPDATE t SET r = 0 * -r, i = 0 * -1.5, untyped = -0.0"])],
+    ["an update of the key", (it) => sql(it, ["UPDATE t SET id = -0.0, n = -0.0, r = 0, i = 0, untyped = -0.0"])],
+  ])("from %s keeps its sign only in a column without a type", (_how, write) => {
+    const a = node(Z);
+    put(a, row({ id: 0, n: 0n, r: 5, i: 5n }));
+    expect(codeOf(write(a))).toBe("ok");
+    expect(all(joiner(a, Z))).toEqual([[0, 0n, 0, 0n, -0]]);
+  });
+
+  test("creates the same row as zero", () => {
+    const a = node(Z);
+    sql(a, ["INSERT INTO t (id, n, r) VALUES (-0.0, -0.0, -0.0)"]);
+    expect(all(joiner(a, Z))).toEqual([[0, 0n, 0, 0n, null]]);
+    expect(changeOf(put(a, row({ id: 0, n: 0n, r: 0 })))).toBeUndefined();
+    expect(changeOf(sql(a, ["UPDATE t SET id = -0.0, r = -0.0"]))).toBeUndefined();
+    put(a, row({ id: -0, n: -0 }, { deleted: true }));
+    expect(all(joiner(a, Z))).toEqual([]);
+  });
+});

@@ -61,7 +61,7 @@ export async function switchAgentsToGeneration(
         if (it.progress?.condition !== "silent") await it.polling;
       });
       await watch.poll(Math.max(0, ...pending.map(({ progress }) => progress?.laterGeneration ?? 0)));
-      if (patience.isOver(monotonicMs())) break;
+      if (patience.isOver) break;
     }
   } finally {
     for (const { poller } of followed) poller.close();
@@ -75,10 +75,11 @@ export async function switchAgentsToGeneration(
 
 async function pollAndReport(followed: Followed, patience: Patience, say: RestoreCluster["say"]): Promise<void> {
   const { agent, poller } = followed;
+  const askedMs = monotonicMs();
   const progress = await poller.poll();
   if (poller.isClosed) return;
   followed.isAwaited ||= progress.condition !== "silent";
-  if (followed.isAwaited) patience.observe(agent.api, progress.condition, monotonicMs());
+  if (followed.isAwaited) patience.observe(agent.api, progress.condition, askedMs);
   // A finding's text may change with every attempt, and the result quotes the last one.
   const isStillStuck = progress.condition === "stuck" && followed.progress?.condition === "stuck";
   if (followed.progress?.text !== progress.text && !isStillStuck)

@@ -8,10 +8,12 @@ const LARGE = { bytes: 1e9, storedBytes: 2e8 };
 /** Each agent's conditions by the second at which they begin. Returns the second at which the command stops waiting. */
 function secondsWaited(agents: readonly Record<number, Condition>[], size = SMALL): number {
   const patience = new Patience(size, 0);
+  const conditions = new Map<number, Condition>();
   for (let second = 0; ; second++) {
     for (const [index, { [second]: condition }] of agents.entries())
-      if (condition !== undefined) patience.observe(String(index), condition, second * 1000);
-    if (patience.isOver(second * 1000)) return second;
+      if (condition !== undefined) conditions.set(index, condition);
+    for (const [index, condition] of conditions) patience.observe(String(index), condition, second * 1000);
+    if (patience.isOver) return second;
   }
 }
 
@@ -48,4 +50,15 @@ test("an agent that cannot switch is awaited only while others make progress", (
 test("a short outage of the store does not fail the command", () => {
   expect(secondsWaited([{ 0: "failing", 100: "progressing", 110: "ready" }])).toBe(110);
   expect(secondsWaited([{ 0: "failing" }])).toBe(120);
+});
+
+test.each([35_000, 3_600_000])("a command that was suspended for %i ms polls again before it gives up", (pauseMs) => {
+  const patience = new Patience(SMALL, 0);
+  patience.observe("restarting", "silent", 0);
+  patience.observe("healthy", "ready", pauseMs);
+  // This poll was under way when the command was suspended.
+  patience.observe("restarting", "silent", 250);
+  expect(patience.isOver).toBe(false);
+  patience.observe("restarting", "silent", pauseMs);
+  expect(patience.isOver).toBe(true);
 });

@@ -22,10 +22,17 @@ const SLOWNESS_MAX = 3;
 /** A finding may be left over from before the commit, or may end with the agent's next attempt. */
 const STUCK_MS = 10_000;
 
+/** When the first and the latest poll that found an agent in its present condition began. */
+interface Observed {
+  readonly condition: Condition;
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
 export class Patience {
   readonly #size: Pick<RestorePlan, "bytes" | "storedBytes">;
   readonly #deadlineMs: number;
-  readonly #agents = new Map<string, { readonly condition: Condition; readonly sinceMs: number }>();
+  readonly #agents = new Map<string, Observed>();
   #slowestRestartMs = 0;
 
   constructor(size: Pick<RestorePlan, "bytes" | "storedBytes">, nowMs: number) {
@@ -33,19 +40,22 @@ export class Patience {
     this.#deadlineMs = nowMs + TURN_LIMITS.settleMs + RESTART_WITHIN_MS + size.bytes / BYTES_PER_MS_MIN;
   }
 
-  /** Call it only for agents that the command waits for. */
-  observe(agent: string, condition: Condition, nowMs: number): void {
+  /** Call it after each poll, but only for agents that the command waits for. `askedMs` is when the poll began. */
+  observe(agent: string, condition: Condition, askedMs: number): void {
     const before = this.#agents.get(agent);
-    if (before?.condition === condition) return;
-    if (before?.condition === "silent")
-      this.#slowestRestartMs = Math.max(this.#slowestRestartMs, nowMs - before.sinceMs);
-    this.#agents.set(agent, { condition, sinceMs: nowMs });
+    const sinceMs = before?.condition === condition ? before.sinceMs : askedMs;
+    if (before?.condition === "silent" && condition !== "silent")
+      this.#slowestRestartMs = Math.max(this.#slowestRestartMs, askedMs - before.sinceMs);
+    this.#agents.set(agent, { condition, sinceMs, untilMs: askedMs });
   }
 
-  isOver(nowMs: number): boolean {
+  /** Only polls use up an agent's time, so a command that was suspended asks again before it gives up. */
+  get isOver(): boolean {
     const agents = [...this.#agents.values()];
     const limits = this.#limitsMs(agents.some(({ condition }) => condition === "ready"));
-    return nowMs > this.#deadlineMs || agents.every(({ condition, sinceMs }) => nowMs - sinceMs >= limits[condition]);
+    return agents.every(
+      ({ condition, sinceMs, untilMs }) => untilMs > this.#deadlineMs || untilMs - sinceMs >= limits[condition],
+    );
   }
 
   /** Until one agent is ready, nothing shows how long a restart takes, or that the store works for anybody. */

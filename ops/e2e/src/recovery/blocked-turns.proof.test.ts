@@ -79,6 +79,30 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     await expectAllToFollow(generation);
   });
 
+  test("while one agent is blocked, writes wait for the last agent's return", async () => {
+    const [blocked, second, last] = await Promise.all([
+      workerInTurn(fleet, 0),
+      workerInTurn(fleet, 1),
+      workerInTurn(fleet, 2),
+    ]);
+    const generation = (await generationAt(second)) + 1;
+    const checkpoint = await takeCheckpoint();
+    const repair = breakConfig(blocked);
+    const rollingBack = rollBackBadData(checkpoint, "--force");
+    await expect.poll(async () => (await second.client.call(API.getReadiness)).restore, SOON).toBe("settling");
+    await last.ended();
+    await last.kill();
+    // Without a blocked peer, the second agent accepts writes as soon as a poll finds the last one's port closed.
+    for (const endMs = performance.now() + 2 * TURN_LIMITS.pollMs; performance.now() < endMs; await delay(SAMPLE_MS))
+      await expect(write(second, "early")).rejects.toMatchObject({ code: "not-ready" });
+    last.launch();
+    await until("writes have resumed", async () => succeeds(write(second, "deployed")), SOON.timeout);
+    await expect.poll(async () => endpointsAt(blocked, "deployed"), SOON).toBe(1);
+    await rollingBack;
+    repair();
+    await expectAllToFollow(generation);
+  });
+
   test("an agent that loses its store in its restart remembers the restore", async () => {
     const first = await workerInTurn(fleet, 0);
     const generation = (await generationAt(first)) + 1;

@@ -1,7 +1,9 @@
 /** When a switched agent accepts writes. The explorer in ops/sim plays whole rollbacks, but only with this release. */
 import { expect, test } from "vitest";
-import { type PeerProgress, placeOf, sighted, type Sighting, type Sightings, TURN_LIMITS } from "./line.js";
+import { type PeerProgress, placeOf, sighted, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
 import { advanceSettling, beginSettling, canCombine, type SettlingFacts } from "./settling.js";
+
+const seen = (progress: PeerProgress): Sighting => sighted(undefined, progress, 0);
 
 test.each<[PeerProgress, PeerProgress, boolean]>([
   ["combining", "exited", true],
@@ -9,12 +11,14 @@ test.each<[PeerProgress, PeerProgress, boolean]>([
   ["combining", "waiting", false],
   ["combining", "silent", false], // It may be serving its old lists behind a partition.
   ["switched", "exited", false], // An agent of 0.6.0 would hide the writes until the last agent is back.
+  ["blocked", "exited", false], // It has no lender until the last agent is back.
+  ["unconfirmed", "exited", false],
 ])("with one peer %s and the last one %s, writes are accepted: %s", (second, last, acceptsWrites) => {
   const settling = advanceSettling(beginSettling(["b", "c"], 0), {
     nowMs: 0,
     place: placeOf("a", ["a", "b", "c"]),
-    peers: { b: sighted(undefined, second, 0), c: sighted(undefined, last, 0) },
-    caughtUp: new Set(["b"]),
+    peers: { b: seen(second), c: seen(last) },
+    caughtUp: new Set(stands(seen(second), "back") ? ["b"] : []),
     isCombining: true,
     isServing: true,
     writers: () => "nothing",
@@ -36,8 +40,6 @@ function mayServeBeside(peers: Sightings, changes: Partial<SettlingFacts> = {}):
   });
   return mayServe || isFinished;
 }
-
-const seen = (progress: PeerProgress): Sighting => sighted(undefined, progress, 0);
 
 test.each<[PeerProgress, PeerProgress, boolean]>([
   ["combining", "combining", false],

@@ -142,6 +142,9 @@ function isAwaited(peer: Sighting | undefined, nowMs: number): boolean {
 /** Writes are refused so that no agent lists machines that a deploy has stopped. An agent that has exited lists none. */
 function areOldListsGone(awaited: readonly string[], { isCombining, place, peers }: SettlingFacts): boolean {
   if (!isCombining || !awaited.every((node) => peers[node]?.progress === "exited")) return false;
-  // A peer that cannot combine the lists would keep the old ones until the awaited agents are back.
-  return place.line.every((node) => peers[node] !== undefined && peers[node].progress !== "switched");
+  // A peer that cannot combine the lists would keep the old ones until the awaited agents are back. So would one that
+  // has left the line, because the switched agents may be too few to lend to it.
+  const mayKeepOldLists = (peer: Sighting | undefined): boolean =>
+    peer === undefined || peer.progress === "switched" || stands(peer, "out-of-line");
+  return !place.line.some((node) => mayKeepOldLists(peers[node]));
 }

@@ -105,7 +105,9 @@ async function expectRegionReplaced(): Promise<void> {
   await addHosts(page, ["iad", "iad"], hasRouters);
   if (hasLostAllRouters) {
     const { status, stdout } = await patina("verify", "--all", "--within", "0");
-    expect([status, stdout]).toEqual([EXIT.findings, expect.stringMatching(/no heartbeats from iad[^]*fleet renew/)]);
+    // The last heartbeat in the routers' checkpoint counts as fresh for 15 seconds, which a quick run does not outlast.
+    const remedy = /router router-\d+ (gets no heartbeats from|cannot reach) iad[^]*fleet renew/;
+    expect([status, stdout]).toEqual([EXIT.findings, expect.stringMatching(remedy)]);
   }
   await renew(page);
   for (const command of ["workers remove", "verify"]) await page.next(command, values);

@@ -193,7 +193,7 @@ describe("two regions", NEEDS, () => {
     await lost.loseDisk();
     await until("the others notice it", isGone, NOTICED_WITHIN_MS);
     expect(await page.next("members", IAD)).toContain("dead");
-    await fleet.machines.spread("web", 1, [first]);
+    const missed = (await fleet.machines.spread("web", 1, [first])).map(({ id }) => id);
     const logged = lost.log().length;
     await lost.start();
     expect(lost.log().slice(logged)).toContain("this node starts from a checkpoint");
@@ -208,7 +208,7 @@ describe("two regions", NEEDS, () => {
     await until("the others notice it", isGone, NOTICED_WITHIN_MS);
     expect(await page.next("workers remove", { ...IAD, NODE: node })).toContain(node);
     await outputOf(fleet.patina("workers", "remove", "router-3", "--global"));
-    await judge({ stopping: "iad-3|router-3", unlisted: "iad-3" });
+    await judge({ stopping: "iad-3|router-3", unlisted: "iad-3", behind: { host: lost, missed } });
   });
 
   // The region's tokens are lost too, so its own agents refuse the observer for good.

@@ -15,6 +15,8 @@ interface Allowed {
   readonly unlisted?: string;
   /** A worker that the other members do not answer. It takes its own region for lost, and may leave out its machines. */
   readonly shunned?: Host;
+  /** A worker that starts without the ids in `missed`. Its first answers may lack these machines, if their age says so. */
+  readonly behind?: { readonly host: Host; readonly missed: readonly string[] };
 }
 
 interface Followed {
@@ -31,7 +33,7 @@ export async function followRunbook(fleet: Fleet, { task: { name }, annotate }: 
   });
   const page = new Runbook(name, fleet.patina);
   const judge = async (
-    { stopping = "none", unlisted = "none", shunned }: Allowed,
+    { stopping = "none", unlisted = "none", shunned, behind }: Allowed,
     recovered = "iad-2",
   ): Promise<void> => {
     expect(page.left).toEqual([]);
@@ -41,6 +43,8 @@ export async function followRunbook(fleet: Fleet, { task: { name }, annotate }: 
     const findings = stopping === "router" ? all.filter((it) => !isOfRoutersRestart(it)) : all;
     const atRouters = all.filter(({ host }) => host.startsWith("router"));
     await annotate(`${name}: routers ${longest(atRouters)}; any host ${longest(all)}`);
+    const missedAtStart = ({ host, wrongSeconds, falseAges }: Finding): readonly string[] =>
+      host === behind?.host.name && wrongSeconds <= FIRST_ANSWERS_S && falseAges === 0 ? behind.missed : [];
     const excusedAt = (host: string): string[] =>
       fleet.machines.lives().flatMap(({ machine: { id, worker } }) => {
         const isLost =
@@ -49,7 +53,8 @@ export async function followRunbook(fleet: Fleet, { task: { name }, annotate }: 
       });
     expect(
       findings.filter(
-        ({ host, dead, missing }) => dead.length > 0 || missing.some((id) => !excusedAt(host).includes(id)),
+        (it) =>
+          it.dead.length > 0 || it.missing.some((id) => ![...excusedAt(it.host), ...missedAtStart(it)].includes(id)),
       ),
     ).toEqual([]);
     expect(findings.filter(({ host, silentSeconds }) => silentSeconds > 0 && !new RegExp(stopping).test(host))).toEqual(

@@ -62,6 +62,17 @@ test.each<[what: string, sql: string, ignored?: string[]]>([
   again.close();
 });
 
+test("a new column with the default -0.0 gives existing rows a zero, which matches their hashes", () => {
+  const first = openTestDatabase(scratch.newPath(), 1, FIRST);
+  const joiner = openTestDatabase(scratch.newPath(), 2, FIRST);
+  write(first, put({ id: "k" }));
+  apply(first, table("c INTEGER DEFAULT -0.0, d REAL DEFAULT -0.0"));
+  send(first, joiner);
+  for (const database of [first, joiner]) expect(database.read("SELECT c, d FROM t")).toEqual([[0n, 0]]);
+  expect(joiner.digest()).toBe(first.digest());
+  for (const database of [first, joiner]) database.close();
+});
+
 test("keeps the old schema if the rows violate the new one, also after a restart, until a later schema fits", () => {
   const path = scratch.newPath();
   const [empty, full] = [openTestDatabase(scratch.newPath(), 1, FIRST), openTestDatabase(path, 2, FIRST)];

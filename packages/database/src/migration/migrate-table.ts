@@ -14,7 +14,7 @@ import { createTable } from "./create-statements.js";
 import { moveColumnOut, moveTableOut } from "./move-data.js";
 import type { UnknownData } from "../rows/rows.js";
 import { isWord, quoteName, tokenize } from "../sql/tokens.js";
-import { isSameValue } from "../tables/affinity.js";
+import { isSameValue, withoutNegativeZero } from "../tables/affinity.js";
 import { hiddenColumns, recordAsHidden, deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
 import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
 import type { Column } from "../tables/column-schema.js";
@@ -114,9 +114,12 @@ function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], 
 function addColumn(db: Database, table: TableSchema, column: Column): void {
   alter(db, table, `ADD COLUMN ${column.definition}`);
   if (column.isGenerated) return;
-  const readFirstRow = db.prepare(`SELECT ${quoteName(column.name)} FROM ${quoteName(rowsTable(table.name))} LIMIT 1`);
-  const value = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
-  if (value === undefined) return;
+  const [name, rows] = [quoteName(column.name), quoteName(rowsTable(table.name))];
+  const readFirstRow = db.prepare(`SELECT ${name} FROM ${rows} LIMIT 1`);
+  const read = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
+  if (read === undefined) return;
+  const value = withoutNegativeZero(read, column.affinity);
+  if (!isSameValue(value, read)) db.prepare(`UPDATE ${rows} SET ${name} = ?`).run(value);
   if (isSameValue(value, column.defaultValue) && !isRespeltDecimal(db, table, column)) return;
   throw new AppError("schema-invalid", `${table.name}.${column.name} has a default that is not of the column's type`, {
     hint: "Write a text in 'single quotes', and a number as SQLite shows it.",

@@ -66,9 +66,9 @@ test("a new column with the default -0.0 gives existing rows a zero, which match
   const first = openTestDatabase(scratch.newPath(), 1, FIRST);
   const joiner = openTestDatabase(scratch.newPath(), 2, FIRST);
   write(first, put({ id: "k" }));
-  apply(first, table("c INTEGER DEFAULT -0.0, d REAL DEFAULT -0.0"));
+  apply(first, table("c INTEGER DEFAULT -0.0, d REAL DEFAULT -0.0, u DEFAULT -0.0"));
   send(first, joiner);
-  for (const database of [first, joiner]) expect(database.read("SELECT c, d FROM t")).toEqual([[0n, 0]]);
+  for (const database of [first, joiner]) expect(database.read("SELECT c, d, u FROM t")).toEqual([[0n, 0, 0]]);
   expect(joiner.digest()).toBe(first.digest());
   for (const database of [first, joiner]) database.close();
 });

@@ -14,7 +14,7 @@ import { createTable } from "./create-statements.js";
 import { moveColumnOut, moveTableOut } from "./move-data.js";
 import type { UnknownData } from "../rows/rows.js";
 import { isWord, quoteName, tokenize } from "../sql/tokens.js";
-import { isSameValue, withoutNegativeZero } from "../tables/affinity.js";
+import { isSameValue } from "../tables/affinity.js";
 import { hiddenColumns, recordAsHidden, deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
 import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
 import type { Column } from "../tables/column-schema.js";
@@ -107,30 +107,22 @@ function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], 
 }
 
 /**
- * Adds a column, and throws if the column's type would convert its default. With `TEXT DEFAULT 1.10`, SQLite before 3.55
- * gives existing rows the default as written, but gives new rows the converted value. A row's value would then depend on
- * whether a member received the row before or after the migration, and would change in a downgrade to 0.6.0.
+ * Adds a column, and throws if the column's type would convert its default. With `TEXT DEFAULT 1.10`, SQLite gives
+ * existing rows the default as written, but gives new rows the converted value. A row's value would then depend on
+ * whether a member received the row before or after the migration.
  */
 function addColumn(db: Database, table: TableSchema, column: Column): void {
   alter(db, table, `ADD COLUMN ${column.definition}`);
   if (column.isGenerated) return;
   const [name, rows] = [quoteName(column.name), quoteName(rowsTable(table.name))];
   const readFirstRow = db.prepare(`SELECT ${name} FROM ${rows} LIMIT 1`);
-  const read = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
-  if (read === undefined) return;
-  const value = withoutNegativeZero(read, column.affinity);
-  if (!isSameValue(value, read)) db.prepare(`UPDATE ${rows} SET ${name} = ?`).run(value);
-  if (isSameValue(value, column.defaultValue) && !isRespeltDecimal(db, table, column)) return;
+  const value = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
+  // An encoded row never leaves out a -0, so that value would change the hashes of the existing rows.
+  if (Object.is(value, -0)) db.exec(`UPDATE ${rows} SET ${name} = 0.0`);
+  if (value === undefined || isSameValue(value, column.defaultValue)) return;
   throw new AppError("schema-invalid", `${table.name}.${column.name} has a default that is not of the column's type`, {
     hint: "Write a text in 'single quotes', and a number as SQLite shows it.",
   });
-}
-
-/** Whether the default is a decimal number that the column stores as a text with another spelling. */
-function isRespeltDecimal(db: Database, table: TableSchema, { name, defaultValue }: Column): boolean {
-  const readDefault = db.prepare("SELECT dflt_value FROM pragma_table_info(?) WHERE name = ?").pluck();
-  const written = (readDefault.get(rowsTable(table.name), name) as string | null)?.replace(/^\+|\s/g, "") ?? "";
-  return typeof defaultValue === "string" && /^-?(\.|\d[\d_]*[.e])/i.test(written) && written !== defaultValue;
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { isStoredAsIs, keyWithoutNegativeZeros } from "../tables/affinity.js";
+import { isStoredAsIs } from "../tables/affinity.js";
 import type { Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
 
@@ -28,7 +28,7 @@ export class KeyProbe {
     insert.run(...key);
     const stored = must(read.get(), "a key just written") as SqlValue[];
     clear.run();
-    return keyWithoutNegativeZeros(stored, keyAffinities);
+    return stored;
   }
 
   get #name(): string {

@@ -10,7 +10,7 @@
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { isSameValue, isStoredAsIs, withoutNegativeZero } from "../tables/affinity.js";
+import { isSameValue, isStoredAsIs } from "../tables/affinity.js";
 import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
 import type { UnknownColumn, UnknownColumns } from "./unknown-columns.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
@@ -22,7 +22,7 @@ import { assertStoredText } from "./unicode.js";
 import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "./tombstones.js";
 import { KeyProbe } from "./key-probe.js";
 import { RoleColumns } from "./role-columns.js";
-import { type Clock, clockOf, type HashedClock, UNSTAMPED } from "./row-clock.js";
+import { type Clock, clockOf, type HashedClock } from "./row-clock.js";
 import { TableStatements } from "./table-statements.js";
 
 export interface StoredRow {
@@ -80,18 +80,6 @@ export class TableRows extends RoleColumns {
       clock: clockOf(row, nonKeyColumns.length),
       unknownColumns: this.#unknownData.columns.read(this.#db, name, keyBytes),
     };
-  }
-
-  /**
-   * Replaces the negative zeros of a row that a local write has just stored, and returns the row as it is then.
-   * `hasSignedKey` means that the table may have -0.0 where `key` has a zero.
-   */
-  replaceNegativeZeros(key: readonly SqlValue[], row: StoredRow, hasSignedKey = false): StoredRow {
-    if (!hasSignedKey && !row.values.some((value) => Object.is(value, -0))) return row;
-    const values = this.table.values.map(({ affinity }, i) => withoutNegativeZero(row.values[i] ?? null, affinity));
-    if (hasSignedKey) this.delete(key); // An upsert would leave the key as it is.
-    this.upsert(key, values, row.clock ?? UNSTAMPED);
-    return { ...row, values };
   }
 
   /**

@@ -76,7 +76,8 @@ export interface DecodedState {
  */
 export function decodeState(table: Shape, state: Uint8Array, bytesMax: number): DecodedState {
   const columns = table.values;
-  const values = columns.map(({ defaultValue }) => defaultValue);
+  // A -0 is always encoded, so a column that is left out has no sign, even if its default does.
+  const values = columns.map(({ defaultValue }) => (defaultValue === 0 ? 0 : defaultValue));
   const unknownColumns: UnknownColumn[] = [];
   let searchFrom = 0; // Columns are sorted by name, so one pass finds them all.
   const reader = new ByteReader(state);

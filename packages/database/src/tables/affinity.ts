@@ -4,7 +4,7 @@
  * are stored. A value that needs no conversion can be compared and hashed directly, while any other must first be
  * written and read back.
  */
-import { must, type SqlValue } from "@patina/base";
+import type { SqlValue } from "@patina/base";
 
 export type Affinity = "integer" | "text" | "blob" | "real" | "numeric";
 
@@ -32,23 +32,7 @@ export function isStoredAsIs(value: SqlValue, affinity: Affinity): boolean {
   }
 }
 
-/**
- * Turns a -0.0 that SQLite has stored in a column of numbers into zero, as SQLite did before 3.55. With its sign, it
- * would be a second encoding of the key 0, and a value that the table of an agent of 0.6.0 cannot hold.
- */
-export function withoutNegativeZero(stored: SqlValue, affinity: Affinity): SqlValue {
-  if (!Object.is(stored, -0) || affinity === "blob") return stored;
-  return affinity === "real" ? 0 : 0n;
-}
-
-export function keyWithoutNegativeZeros(
-  stored: readonly SqlValue[],
-  affinities: readonly Affinity[],
-): readonly SqlValue[] {
-  return stored.map((value, i) => withoutNegativeZero(value, must(affinities[i], "an affinity")));
-}
-
-/** A -0.0 may lose its sign, and SQLite stores NaN as null. */
+/** SQLite may store -0.0 as 0.0, and stores NaN as null. */
 function isNaNOrNegativeZero(value: SqlValue): boolean {
   return typeof value === "number" && (Object.is(value, -0) || Number.isNaN(value));
 }

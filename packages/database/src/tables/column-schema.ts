@@ -7,7 +7,7 @@ import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { isReserved } from "../sql/reserved.js";
 import { isWord, tokenize } from "../sql/tokens.js";
-import { type Affinity, affinityOf, withoutNegativeZero } from "./affinity.js";
+import { type Affinity, affinityOf } from "./affinity.js";
 import { executeSchemaSql, schemaError } from "./schema-statement.js";
 
 export interface Column {
@@ -78,8 +78,8 @@ export function readColumn(context: TableContext, info: ColumnInfo, definition: 
     );
   }
   const signature = [type, notnull, defaultSql ?? "", pk, hidden, rulesOf(definition)].join("|");
+  const defaultValue = usesDefault ? evaluateDefault(context, info) : null;
   const affinity = affinityOf(info.type, context.isStrict);
-  const defaultValue = usesDefault ? withoutNegativeZero(evaluateDefault(context, info), affinity) : null;
   const isNullable = notnull === 0 && !isKey;
   return { name, type, definition, signature, affinity, isKey, isGenerated, isNullable, defaultValue };
 }

@@ -25,10 +25,7 @@ export class Twin {
     this.#db = new Database(":memory:");
     this.#db.exec(schemaSql);
     const names = this.#db.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").pluck().all() as string[];
-    for (const name of names) {
-      refuseGeneratedKeys(this.#db, name);
-      replaceNegativeZeros(this.#db, name);
-    }
+    for (const name of names) refuseGeneratedKeys(this.#db, name);
     this.#tables = new Map(names.map((name) => [name, readTable(this.#db, name)]));
   }
 
@@ -148,19 +145,6 @@ function refuseGeneratedKeys(db: Database, table: string): void {
   if (indexes.some(({ origin }) => origin === "pk")) return;
   db.exec(`CREATE TRIGGER ${quoted(`${table} keys`)} BEFORE INSERT ON ${quoted(table)} WHEN NEW.${quoted(must(keys[0], "a key").name)} = -1
     BEGIN SELECT RAISE(ABORT, 'a row without a key'); END`);
-}
-
-/** The store keeps the sign of -0.0 only in a column that converts no values, although SQLite keeps it everywhere. */
-function replaceNegativeZeros(db: Database, table: string): void {
-  const columns = db.pragma(`table_info(${quoted(table)})`) as { name: string; type: string }[];
-  const updates = columns
-    .filter(({ type }) => !["", "ANY", "BLOB"].includes(type))
-    .map(({ name }) => quoted(name))
-    .map((column) => `UPDATE ${quoted(table)} SET ${column} = 0 WHERE typeof(${column}) = 'real' AND ${column} = 0;`);
-  for (const event of ["INSERT", "UPDATE"]) {
-    db.exec(`CREATE TRIGGER ${quoted(`${table} ${event}`)} AFTER ${event} ON ${quoted(table)}
-      BEGIN ${updates.join(" ")} SELECT 1; END`);
-  }
 }
 
 function readTable(db: Database, name: string): TwinTable {

@@ -14,7 +14,6 @@ import { clockOf, type HashedClock } from "../rows/row-clock.js";
 import { encodeKey, rowId } from "../rows/row-codec.js";
 import { assertKeyText } from "../rows/unicode.js";
 import { quoteName } from "../sql/tokens.js";
-import { keyWithoutNegativeZeros } from "../tables/affinity.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 
 /**
@@ -60,8 +59,6 @@ export interface TouchedRow {
   readonly table: Table;
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
-  /** The SQL wrote -0.0 where `key` has a zero. */
-  hasSignedKey: boolean;
   /** The clock of the row that was deleted or moved away from this key; undefined if there was none. */
   removedClock: HashedClock | undefined;
   /** A row was moved here from another key, and still has the clock from there. */
@@ -245,10 +242,8 @@ function touchedRows(events: readonly SqlValue[][], tables: readonly Table[]): T
   return [...touched.values()];
 }
 
-function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, storedKey: readonly SqlValue[]): TouchedRow {
-  assertKeyText(storedKey);
-  const hasSignedKey = storedKey.some((value) => Object.is(value, -0));
-  const key = hasSignedKey ? keyWithoutNegativeZeros(storedKey, table.keyAffinities) : storedKey;
+function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, key: readonly SqlValue[]): TouchedRow {
+  assertKeyText(key);
   const keyBytes = encodeKey(key);
   const id = rowId(table.name, keyBytes);
   let row = touched.get(id);
@@ -258,7 +253,6 @@ function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, storedKe
       key,
       keyBytes,
       isMovedHere: false,
-      hasSignedKey: false,
       removedClock: undefined,
       hiddenBefore: undefined,
       appBefore: undefined,
@@ -266,7 +260,6 @@ function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, storedKe
     };
     touched.set(id, row);
   }
-  row.hasSignedKey ||= hasSignedKey;
   return row;
 }
 

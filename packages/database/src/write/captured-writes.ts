@@ -104,8 +104,7 @@ export class CapturedWrites {
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const rowNow = rows.read(key, keyBytes);
     if (rowNow === undefined) return pendingDeletion(rows, touched);
-    const written = rows.replaceNegativeZeros(key, rowNow, touched.hasSignedKey);
-    return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, written));
+    return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, rowNow));
   }
 
   #pendingUpsert(rows: TableRows, touched: TouchedRow, rowNow: StoredRow): PendingRow | undefined {

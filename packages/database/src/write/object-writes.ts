@@ -274,7 +274,7 @@ function stageValues(
   // SQLite may convert a value, such as 5 to '5' in a TEXT column. To learn the result, write the row under its old
   // clock, read it back, and compare it with the old hash.
   rows.upsert(key, wantedValues, oldClock ?? UNSTAMPED);
-  const written = rows.replaceNegativeZeros(key, must(rows.read(key, keyBytes), "a row just written"));
+  const written = must(rows.read(key, keyBytes), "a row just written");
   const unknownColumns = unreplacedUnknownColumns(table, written.values, written.unknownColumns);
   const state = encodeState(table, written.values, unknownColumns);
   const hasSameHash = oldClock !== undefined && isUnchanged(origins, table, keyBytes, oldClock, state);

@@ -344,6 +344,7 @@ describe("versions read back", () => {
   });
 });
 
+// SQLite 3.55 keeps the sign, so these tests fail with better-sqlite3 13.3. See architecture.md.
 describe("a negative zero", () => {
   const Z = `CREATE TABLE t (id REAL NOT NULL, n INTEGER NOT NULL, r REAL DEFAULT 1, i INTEGER DEFAULT -0.0, untyped,
     PRIMARY KEY (id, n));`;
@@ -371,5 +372,23 @@ describe("a negative zero", () => {
     expect(changeOf(sql(a, ["UPDATE t SET id = -0.0, r = -0.0"]))).toBeUndefined();
     put(a, row({ id: -0, n: -0 }, { deleted: true }));
     expect(all(joiner(a, Z))).toEqual([]);
+  });
+
+  test("fits the INTEGER columns of a STRICT table", () => {
+    const strict = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER DEFAULT -0.0, v REAL,
+      rounded INTEGER AS (ceil(v))) STRICT;`;
+    const a = node(strict);
+    expect(codeOf(sql(a, ["INSERT INTO t (id, v) VALUES ('k', -0.5)"], ["UPDATE t SET n = n * -1.0"]))).toBe("ok");
+    expect(all(joiner(a, strict))).toEqual([["k", 0n, -0.5, 0n]]);
+  });
+
+  test("as the default of a column without a type lets a zero replicate", () => {
+    const untyped = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, u DEFAULT -0.0);";
+    const a = node(untyped);
+    sql(a, ["INSERT INTO t (id) VALUES ('default')"], ["INSERT INTO t VALUES ('zero', 0.0)"]);
+    expect(all(joiner(a, untyped))).toEqual([
+      ["default", -0],
+      ["zero", 0],
+    ]);
   });
 });

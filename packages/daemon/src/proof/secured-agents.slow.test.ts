@@ -350,11 +350,13 @@ test("an expired certificate prevents only new streams: open streams, writes and
   const [alice, bob, carol] = await startThree();
   const expired = await securityOf(3, -HOUR_MS);
   carol.driver.replaceSecurity(expired);
-  const heads = carol.database.holdings().get(carol.database.origin)?.head ?? 0;
 
   running.delete(alice);
   await alice.stop();
   await eventually(() => expect(bob.driver.members().find(({ nodeId }) => nodeId === alice.node)?.state).toBe("left"));
+  // Carol writes this record herself if Bob's is late.
+  await eventually(() => expect(carol.database.members.departure(alice.node)?.how).toBe("left"));
+  const heads = carol.database.holdings().get(carol.database.origin)?.head ?? 0;
   const again = await start(1);
   await eventually(() => {
     expect(again.refusals().filter((it) => it === "stream: expired").length).toBeGreaterThan(4); // The member keeps trying.

@@ -5,7 +5,7 @@
 import type { Reported } from "./facts.js";
 
 /** The previous release. A running fleet must be upgraded one release at a time. */
-const OLDEST_SUPPORTED = "0.6.0";
+const OLDEST_SUPPORTED = "0.7.0";
 export const FIRST_WITH_LOCAL_APPS = "0.7.0";
 
 export function isSupported(version: string): boolean {

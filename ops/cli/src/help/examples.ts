@@ -76,8 +76,8 @@ patina fleet settings
 patina fleet renew --ssh
 patina fleet renew --global
 patina fleet rotate --region iad
-patina fleet upgrade patina_0.7.0-1_amd64.deb --dry-run
-patina fleet upgrade patina_0.7.0-1_amd64.deb --ssh-user admin
+patina fleet upgrade patina_0.8.0-1_amd64.deb --dry-run
+patina fleet upgrade patina_0.8.0-1_amd64.deb --ssh-user admin
 patina fleet set-store s3://my-bucket/fra --region fra --credentials fra.env
 patina fleet move-store s3://other-bucket/patina --encrypt
 patina fleet move-store s3://my-bucket/iad --region iad --credentials iad.env

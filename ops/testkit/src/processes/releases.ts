@@ -5,11 +5,20 @@ import { basename, join } from "node:path";
 import { skipBecause, type SkipOptions } from "@patina/base/testing";
 import { CHECKOUT, nodeOf, OWN_NODE } from "./programs.js";
 
-const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82", "467b11b62"] as const;
+const RELEASES = [
+  "b09532c",
+  "b5eda3d",
+  "84c443d",
+  "83e042a2",
+  "00e4f0f2",
+  "6f3983d82",
+  "467b11b62",
+  "e1dc80935",
+] as const;
 export type Release = (typeof RELEASES)[number];
 
-/** Version 0.6.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
-export const LAST_RELEASE: Release = "467b11b62";
+/** Version 0.7.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
+export const LAST_RELEASE: Release = "e1dc80935";
 
 /** Version 0.1.0. These build only with all tools, and keep the compiled SQLite in its package. */
 const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];

@@ -7,7 +7,7 @@
  * The response has the usual format of `/v1/queries`, with the region as an extra first column. The final `eoq` (end of
  * query) line lists the regions that responded, and the reason for each one that did not.
  */
-import { jsonBody, problemOf, serve } from "@patina/api";
+import { jsonBody, parseKeepingReals, problemOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { MemoryIndex, Router } from "@patina/router";
@@ -42,7 +42,8 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
       });
     }
     const targets = targetsOf(parts, scope);
-    const statement = await jsonBody(c);
+    // The regions must get each number as it was written, because 2.0 and 2 differ in arithmetic.
+    const statement = await jsonBody(c, undefined, parseKeepingReals);
     const deadlineMs = deadlineMsOf(c);
     const began = systemNow().monotonicMs;
     const gone = new AbortController();

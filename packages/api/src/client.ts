@@ -38,6 +38,7 @@ import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./
 import { identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
+export { LongNumber } from "./bodies/exact-json.js";
 export { assertJsonWithinLimits } from "./bodies/json-limits.js";
 export { isUntrusted } from "./client-errors.js";
 export { dropOpeningConnections } from "./client-connections.js";

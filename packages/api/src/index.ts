@@ -46,7 +46,7 @@ export { serve } from "./serve.js";
 export { socketOptions } from "./socket-options.js";
 export { JSON_DEPTH_MAX } from "./bodies/json-limits.js";
 export { LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
-export { assertFewStatements } from "./bodies/statement.js";
+export { assertFewStatements, namedParameters } from "./bodies/statement.js";
 export { jsonBody } from "./bodies/json-body.js";
 export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.js";
 export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";

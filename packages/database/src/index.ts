@@ -18,6 +18,7 @@
  *   files/            checkpoint files (images and deltas), and the rows saved before a restore
  *   sqlite/           connections, transactions, limits, errors
  *   sql/              analysing users' SQL, and deciding what is allowed
+ *   declared/         checking users' SQL against the schema as it was declared
  *   proof/, testing/  model-based tests, crashes and faults
  */
 export { type Bucket, type BucketRow, readBucket } from "./check/bucket.js";

@@ -5,7 +5,11 @@
  */
 export { decodeKey } from "./rows/row-codec.js";
 export { parseSchema } from "./tables/schema.js";
-export { sqlError } from "./sqlite/sqlite-error.js";
+export { DeclaredSchema } from "./declared/declared-schema.js";
+export { addJsonContains } from "./sql/json-contains.js";
+export { JsonParameters } from "./sql/json-parameters.js";
+export { isRowidName } from "./sql/rowid-names.js";
+export { hintOnDifference, sqlError } from "./sqlite/sqlite-error.js";
 export { bindable, numberParameters, type Parameters } from "./sql/parameters.js";
 export { assertReadStatement } from "./sql/read-statement.js";
 export { conjunctsOf, tokensInParentheses, splitAtCommas, splitAt, withoutParentheses } from "./sql/clauses.js";

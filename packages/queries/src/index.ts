@@ -7,7 +7,6 @@
  *   engine/    turns the keys of changed rows into changes of live queries. It has no clock, thread or process
  *   live/      the thread and the processes in which that engine runs, and the streams to its clients
  */
-export { addJsonContains } from "./engine/sql-functions.js";
 export { realText, typedCellsText } from "./engine/value-text.js";
 export { defaultLiveQueriesConfig } from "./live/config.js";
 export { LiveQueriesHost } from "./live/host.js";

@@ -32,6 +32,19 @@ export class LongNumber {
   }
 }
 
+/** A whole number that was written as a real, such as `2.0`. Inside a list or object, it is written back as `2`. */
+export class WholeReal {
+  readonly value: number;
+
+  constructor(value: number) {
+    this.value = value;
+  }
+
+  toJSON(): number {
+    return this.value;
+  }
+}
+
 /**
  * To get a number through `JSON.parse` unchanged, it is _marked_: replaced by a string with this prefix. The prefix is
  * a lone surrogate, which cannot occur in UTF-8 and which tables reject, so no valid value begins with it.
@@ -43,6 +56,8 @@ const MARKED_IN_JSON = /"\\udbff(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)"/gi;
 
 /** Matches the numbers that might be rounded: those with 16 or more digits, or with an exponent of three digits. */
 const MAYBE_ROUNDED = /[\d.]{16}|\de[+-]?\d{3}/i;
+/** Matches the end of a number that may be whole, but is written as a real. */
+const MAYBE_WHOLE_REAL = /(?:\.0+|\de[+-]?\d+)\s*[,\]}]/i;
 /** Finds a fraction, an exponent or 16 digits, as in `2.0` or `1e3`. */
 const HAS_REAL_OR_LONG_INTEGER = /\d[.e]|\d{16}/i;
 /** Matches all numbers except short integers, which are skipped because a text can have millions of them. */
@@ -55,7 +70,21 @@ export function parseExactly(text: string, lists?: ListLimit): unknown {
   const rounded: unknown = JSON.parse(text);
   if (!MAYBE_ROUNDED.test(text)) return rounded;
   const marked = markNumbers(text, MAYBE_ROUNDED, isRounded);
-  return marked === undefined ? rounded : unmark(JSON.parse(marked), (it) => exactInteger(it) ?? new LongNumber(it));
+  return marked === undefined ? rounded : unmark(JSON.parse(marked), longNumberOf);
+}
+
+/** Like `parseExactly`, for SQL statements, whose arithmetic tells 2 from 2.0. The latter becomes a `WholeReal`. */
+export function parseStatementsExactly(text: string, lists?: ListLimit): unknown {
+  const parsed = parseExactly(text, lists);
+  if (!MAYBE_WHOLE_REAL.test(text)) return parsed;
+  const isWhole = (it: string): boolean => /[.e]/i.test(it) && Number.isSafeInteger(Number(it));
+  const marked = markNumbers(text, HAS_REAL_OR_LONG_INTEGER, (it) => isWhole(it) || isRounded(it));
+  if (marked === undefined) return parsed;
+  return unmark(JSON.parse(marked), (it) => (isRounded(it) ? longNumberOf(it) : new WholeReal(Number(it))));
+}
+
+function longNumberOf(text: string): bigint | LongNumber {
+  return exactInteger(text) ?? new LongNumber(text);
 }
 
 /**

@@ -10,7 +10,7 @@ import type { ListLimit } from "./json-limits.js";
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Throws `bad-request` for invalid JSON, and for invalid UTF-8, which would otherwise turn into question marks. */
-export async function jsonBody(c: Context, lists?: ListLimit): Promise<unknown> {
+export async function jsonBody(c: Context, lists?: ListLimit, parse = parseExactly): Promise<unknown> {
   const bytes = await c.req.arrayBuffer();
   let text: string;
   try {
@@ -19,7 +19,7 @@ export async function jsonBody(c: Context, lists?: ListLimit): Promise<unknown> 
     throw new AppError("bad-request", "the body is not valid UTF-8", { cause, hint: "Send the text as UTF-8." });
   }
   try {
-    return parseExactly(text, lists);
+    return parse(text, lists);
   } catch (cause) {
     if (cause instanceof AppError) throw cause;
     throw new AppError("bad-request", "the body is not JSON", { cause, hint: "Send a JSON document." });

@@ -5,8 +5,10 @@
  */
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { API, type Body } from "@patina/contract";
+import type { Context } from "hono";
 import { validateBody, mismatch } from "./declared-body.js";
-import { LongNumber, stringifyExactly } from "./exact-json.js";
+import { LongNumber, parseStatementsExactly, stringifyExactly, WholeReal } from "./exact-json.js";
+import { jsonBody } from "./json-body.js";
 import type { ListLimit } from "./json-limits.js";
 
 /** The most statements in one transaction. This is twice the number of rows that a transaction may change. */
@@ -20,6 +22,11 @@ export const STATEMENT_LIST: ListLimit = {
       hint: "Split it into smaller transactions.",
     }),
 };
+
+/** Reads the body of a request for `parseStatement` or `parseTransaction`. */
+export async function statementsBody(c: Context, lists?: ListLimit): Promise<unknown> {
+  return jsonBody(c, lists, parseStatementsExactly);
+}
 
 /** Throws `bad-request` unless the body is one statement. */
 export function parseStatement(body: unknown, parametersMax: number): Statement {
@@ -59,15 +66,31 @@ function toStatement(item: Body<typeof API.query>, parametersMax: number): State
     throw new AppError("bad-request", message, { hint: "Send several statements." });
   }
   if (Array.isArray(parameters)) return { sql, params: parameters.map(toParameter) };
-  const named = Object.entries(parameters).map(([name, value]) => [name.replace(/^[:@$]/, ""), toParameter(value)]);
-  return { sql, params: Object.fromEntries(named) as Record<string, SqlValue> };
+  return { sql, params: namedParameters(parameters, toParameter) };
+}
+
+/** Converts named parameters, and removes their prefixes. Throws `bad-request` if two then have the same name. */
+export function namedParameters(given: object, toValue: (value: unknown) => SqlValue): Record<string, SqlValue> {
+  const named = new Map<string, SqlValue>();
+  for (const [key, value] of Object.entries(given)) {
+    const name = key.replace(/^[:@$]/, "");
+    if (named.has(name))
+      throw new AppError("bad-request", `two parameters are called ${quoted(name)}`, {
+        hint: "Give each its own name.",
+      });
+    named.set(name, toValue(value));
+  }
+  return Object.fromEntries(named);
 }
 
 /**
  * Like `toSqlValue`, but rejects a number that SQLite cannot hold instead of passing it as text. A statement may
- * compare the parameter, and in SQLite any text is greater than any number.
+ * compare the parameter, and in SQLite any text is greater than any number. `2.0` stays a real, because only the
+ * database can tell whether the statement computes with it.
  */
 function toParameter(value: unknown): SqlValue {
+  if (value instanceof WholeReal) return value.value;
+  if (Array.isArray(value)) return toSqlValue(value.map((it: unknown) => (it instanceof WholeReal ? it.value : it)));
   if (!(value instanceof LongNumber)) return toSqlValue(value);
   // A `LongNumber` keeps a JSON number as its text. If that text survives the round trip through a double, nothing is
   // lost. For example, JavaScript writes 1e20 with all its zeros.

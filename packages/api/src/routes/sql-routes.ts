@@ -9,15 +9,14 @@ import { type Context, type Hono } from "hono";
 import { stream } from "hono/streaming";
 import { admittedRequestOf } from "../access/middleware.js";
 import { serve } from "../serve.js";
-import { jsonBody } from "../bodies/json-body.js";
 import type { AgentPort } from "../ports.js";
 import { problemOf, problemResponse } from "../problem.js";
-import { parseStatement, parseTransaction, STATEMENT_LIST } from "../bodies/statement.js";
+import { parseStatement, parseTransaction, STATEMENT_LIST, statementsBody } from "../bodies/statement.js";
 
 export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => number, parametersMax: number): void {
   serve(app, API.transact, async (c) => {
     const startedMs = monotonicMs();
-    const statements = parseTransaction(await jsonBody(c, STATEMENT_LIST), parametersMax);
+    const statements = parseTransaction(await statementsBody(c, STATEMENT_LIST), parametersMax);
     const outcome = await agent.write({ kind: "statements", statements }, admittedRequestOf(c));
     return transactionAnswer(outcome, agent.origin, (monotonicMs() - startedMs) / 1000);
   });
@@ -30,7 +29,7 @@ export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => num
       throw new AppError("bad-request", "a worker cannot query other regions", {
         hint: "Ask a router, or leave scope out.",
       });
-    const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
+    const { sql, params } = parseStatement(await statementsBody(c), parametersMax);
     const { columns, batches } = await agent.query(sql, params, timeoutMs(c), admittedRequestOf(c));
     c.header("content-type", NDJSON);
     return stream(c, async (out) => {

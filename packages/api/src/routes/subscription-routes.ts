@@ -12,13 +12,12 @@ import { type Context, type Hono } from "hono";
 import { stream } from "hono/streaming";
 import { admittedRequestOf } from "../access/middleware.js";
 import { serve } from "../serve.js";
-import { jsonBody } from "../bodies/json-body.js";
 import type { AttachOptions, LiveQueriesPort, LiveQuery } from "../ports.js";
-import { parseStatement } from "../bodies/statement.js";
+import { parseStatement, statementsBody } from "../bodies/statement.js";
 
 export function addSubscriptionRoutes(app: Hono, liveQueries: LiveQueriesPort, parametersMax: number): void {
   serve(app, API.subscribe, async (c) => {
-    const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
+    const { sql, params } = parseStatement(await statementsBody(c), parametersMax);
     // The signal aborts if the caller disconnects or loses its access.
     return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), admittedRequestOf(c).signal));
   });

@@ -3,46 +3,75 @@
  * `a` with `?`, and `b` with `b + 1`. Callers use the pairs to check or convert values according to their column's
  * type. It works on tokens rather than a full parse, and leaves out whatever it cannot pair with certainty.
  */
+import { tokensInParentheses } from "./clauses.js";
 import { isWord, nameOf, type Token } from "./tokens.js";
+
+type Tokens = readonly Token[];
 
 export interface Assignment {
   /** The column's name as the statement spells it. */
   readonly column: string;
-  readonly expression: readonly Token[];
+  /** Empty if the expression is not known. */
+  readonly expression: Tokens;
+  /** Set if the expression is a result of a query, whose other clauses can refer to it. */
+  readonly source?: { readonly query: SourceQuery; readonly position: number };
 }
 
-type Tokens = readonly Token[];
+/** A query whose results are stored. Each of its SELECTs and rows of VALUES has an assignment for every column. */
+export interface SourceQuery {
+  readonly tokens: Tokens;
+  /** Only the first row is stored, as in `SET (a, b) = (SELECT …)`. */
+  readonly isOneRow: boolean;
+}
 
-const CLAUSES = ["FROM", "WHERE", "ON", "GROUP", "ORDER", "LIMIT", "UNION", "EXCEPT", "INTERSECT", "RETURNING"];
+const COMPOUND = ["UNION", "EXCEPT", "INTERSECT"];
+const CLAUSES = ["FROM", "WHERE", "ON", "GROUP", "ORDER", "LIMIT", "RETURNING", ...COMPOUND];
 
 /**
  * Returns the assignments in the order of the text. `columnsOf` supplies the columns for an INSERT without a column
  * list. Values that pass through a subquery in FROM or WITH are not traced.
  */
 export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => readonly string[]): Assignment[] {
-  // INTO sets the target columns for the VALUES or SELECT that follows. Keywords inside parentheses are ignored.
-  let columns: readonly string[] = [];
   return tokens.flatMap((token, i) => {
     if (token.depth > 0) return [];
-    if (isWord(token, "INTO")) columns = insertedColumns(tokens, i + 1, columnsOf);
-    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).flatMap((row) => paired(columns, parenthesisedList(row)));
-    if (isWord(token, "SET")) return listAt(tokens, i + 1).flatMap(parseSetItem);
-    return isWord(token, "SELECT") ? paired(columns, resultExpressions(tokens, i + 1)) : [];
+    if (isWord(token, "INTO")) return parseInsert(tokens, i + 1, columnsOf);
+    return isWord(token, "SET") ? listAt(tokens, i + 1).flatMap(parseSetItem) : [];
   });
 }
 
-/** Parses `[database.]table [AS alias] [(columns)]` from the index `at`, and returns the columns to be inserted. */
-function insertedColumns(
-  tokens: Tokens,
-  at: number,
-  columnsOf: (table: string) => readonly string[],
-): readonly string[] {
+/** Parses `[database.]table [AS alias] [(columns)] rows` from the index `at`. */
+function parseInsert(tokens: Tokens, at: number, columnsOf: (table: string) => readonly string[]): Assignment[] {
   const hasDatabaseName = tokens[at + 1]?.text === ".";
   const nameAt = hasDatabaseName ? at + 2 : at;
   let next = nameAt + 1;
   if (isWord(tokens[next], "AS")) next += 2; // Skips `AS alias`.
   const hasColumnList = tokens[next]?.text === "(";
-  return hasColumnList ? namesAt(tokens, next + 1) : columnsOf(nameOf(tokens[nameAt]) ?? "");
+  const columns = hasColumnList ? namesAt(tokens, next + 1) : columnsOf(nameOf(tokens[nameAt]) ?? "");
+  if (hasColumnList) next += tokensInParentheses(tokens, next).length + 2;
+  const end = tokens.findIndex((_, i) => i >= next && endsInsertedRows(tokens, i));
+  const rows = tokens.slice(next, end === -1 ? undefined : end);
+  const isPlainList = isWord(rows[0], "VALUES") && !rows.some((it) => it.depth === 0 && isWord(it, ...COMPOUND));
+  if (isPlainList) return listAt(rows, 1).flatMap((row) => paired(columns, parenthesisedList(row)));
+  return isWord(rows[0], "DEFAULT") ? [] : parseQuery(columns, rows, false);
+}
+
+/** A join's condition can also begin with a column that is called `conflict`. */
+function endsInsertedRows(tokens: Tokens, at: number): boolean {
+  const token = tokens[at];
+  if (token?.depth !== 0) return false;
+  const isUpsert =
+    isWord(token, "ON") && isWord(tokens[at + 1], "CONFLICT") && /^(\(|DO)$/.test(tokens[at + 2]?.value ?? "");
+  return isUpsert || token.text === ";";
+}
+
+function parseQuery(columns: readonly string[], tokens: Tokens, isOneRow: boolean): Assignment[] {
+  const query = { tokens, isOneRow };
+  const rows = tokens.flatMap((token, i) => {
+    if (token.depth !== tokens[0]?.depth) return [];
+    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).map(parenthesisedList);
+    return isWord(token, "SELECT") ? [resultExpressions(tokens, i + 1)] : [];
+  });
+  return rows.flatMap((row) => paired(columns, row).map((it, position) => ({ ...it, source: { query, position } })));
 }
 
 /** Parses one item of a SET clause, such as `a = 1` or `(a, b) = (1, 2)`. */
@@ -53,8 +82,7 @@ function parseSetItem(item: Tokens): Assignment[] {
   const columns = item[0]?.text === "(" ? namesAt(item, 1) : [nameOf(item[0]) ?? ""];
   if (columns.length === 1) return paired(columns, [value]);
   // With several columns, `value[0]` is an opening parenthesis, followed by a subquery or a list of expressions.
-  if (isWord(value[1], "WITH", "VALUES")) return [];
-  if (isWord(value[1], "SELECT")) return paired(columns, resultExpressions(value, 2));
+  if (isWord(value[1], "SELECT", "WITH", "VALUES")) return parseQuery(columns, tokensInParentheses(value, 0), true);
   return paired(columns, parenthesisedList(value));
 }
 
@@ -70,11 +98,10 @@ function resultExpressions(tokens: Tokens, at: number): Tokens[] {
   });
 }
 
-/** Pairs columns with expressions. Returns nothing if their numbers differ, because of a `*` or a mistake. */
+/** Pairs columns with expressions. No expression is known if their numbers differ, because of a `*` or a mistake. */
 function paired(columns: readonly string[], expressions: readonly Tokens[]): Assignment[] {
-  return columns.length === expressions.length
-    ? columns.map((column, i) => ({ column, expression: expressions[i] ?? [] }))
-    : [];
+  const known = columns.length === expressions.length ? expressions : [];
+  return columns.map((column, i) => ({ column, expression: known[i] ?? [] }));
 }
 
 function namesAt(tokens: Tokens, at: number): string[] {

@@ -7,6 +7,14 @@ import { isWord, type Token } from "./tokens.js";
 
 type Tokens = readonly Token[];
 
+/** Returns the index of a statement's verb, which follows the WITH clause if there is one, or -1. */
+export function verbIndexOf(tokens: Tokens): number {
+  if (!isWord(tokens[0], "WITH")) return tokens.length === 0 ? -1 : 0;
+  // REPLACE can also be the name of a common table expression, but a name never follows a parenthesis.
+  const verbs = ["SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE", "DELETE"];
+  return tokens.findIndex((token, at) => token.depth === 0 && tokens[at - 1]?.text === ")" && isWord(token, ...verbs));
+}
+
 /** Splits the tokens at each separator that is not inside nested parentheses. */
 export function splitAt(tokens: Tokens, isSeparator: (token: Token) => boolean): Tokens[] {
   if (tokens.length === 0) return [];

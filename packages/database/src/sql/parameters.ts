@@ -67,6 +67,15 @@ export function bindable({ sql, params }: Statement): unknown[] {
   return Object.keys(named).length === 0 ? plain : [...plain, named];
 }
 
+/** Returns the parameters with other values. `key` is a parameter's number or, if they are given by name, its name. */
+export function mapParameters(
+  params: Statement["params"],
+  valueOf: (value: SqlValue, key: number | string) => SqlValue,
+): Statement["params"] {
+  if (isList(params)) return params.map((value, at) => valueOf(value, at + 1));
+  return Object.fromEntries(Object.entries(params).map(([name, value]) => [name, valueOf(value, name)]));
+}
+
 /** `:x` and `@x` are two parameters, but better-sqlite3 calls both x. */
 function namedTwice(name: string): AppError {
   return new AppError("sql-error", `two parameters are called ${name}`, { hint: "Give each its own name." });

@@ -87,6 +87,24 @@ export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
+/** Returns the SQL with each token for which `replacementOf` returns text replaced by that text. */
+export function replaceTokens(
+  sql: string,
+  tokens: readonly Token[],
+  replacementOf: (token: Token, at: number) => string | undefined,
+): string {
+  let text = "";
+  let copiedUpTo = 0;
+  for (const [at, token] of tokens.entries()) {
+    const replacement = replacementOf(token, at);
+    if (replacement === undefined) continue;
+    // The spaces keep the replacement from merging with its neighbours.
+    text += `${sql.slice(copiedUpTo, token.start)} ${replacement} `;
+    copiedUpTo = token.end;
+  }
+  return text + sql.slice(copiedUpTo);
+}
+
 function skipBlank(sql: string, start: number): number {
   let at = start;
   while (at < sql.length && SPACE.test(sql.charAt(at))) at++;

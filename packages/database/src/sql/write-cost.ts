@@ -22,14 +22,21 @@ const UPSERTS_MAX = 8;
  * token's text value if that is known.
  */
 export function maxValueCopiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
-  if (isWord(tokens[0], "WITH")) return UNBOUNDED;
+  if (readsOtherRows(tokens)) return UNBOUNDED;
   const afterTableName = tokens.slice(targetOf(tokens, find).nameAt + 1);
-  // A subquery or a FROM clause has no bounded cost. The FROM in `a IS DISTINCT FROM b` is only an operator.
-  const readsOtherRows = (token: Token, at: number): boolean =>
-    isWord(token, "SELECT") || (isWord(token, "FROM") && !isWord(afterTableName[at - 1], "DISTINCT"));
-  if (afterTableName.some(readsOtherRows)) return UNBOUNDED;
   const isInsert = isWord(tokens[0], "INSERT", "REPLACE");
   return isInsert ? copiesOfInsert(afterTableName, textOf) : copiesOfUpdateOrDelete(afterTableName, textOf);
+}
+
+/** Whether a write has a subquery, a FROM clause besides its target, or an IN with a table. */
+export function readsOtherRows(tokens: Tokens): boolean {
+  return tokens.some((token, at) => {
+    if (token.kind !== "word") return false;
+    // The FROM in `a IS DISTINCT FROM b` is only an operator.
+    if (token.value === "FROM") return !isWord(tokens[at - 1], "DELETE", "DISTINCT");
+    if (token.value === "IN") return tokens[at + 1]?.text !== "(";
+    return token.value === "SELECT" || token.value === "WITH";
+  });
 }
 
 function copiesOfInsert(afterTableName: Tokens, textOf: TextOf): number {

@@ -12,7 +12,8 @@
  * SQLite would otherwise expect values for the extra columns.
  */
 import { AppError } from "@patina/base";
-import { assertNoReservedNames } from "./reserved.js";
+import { verbIndexOf } from "./clauses.js";
+import { assertNoReservedNames, isReserved, reservedNameError } from "./reserved.js";
 import { isWord, nameOf, quoteName, type Token, tokenize } from "./tokens.js";
 
 /** The table with the rows, and the columns that an INSERT without a column list means. */
@@ -50,11 +51,7 @@ export function targetOf<Target extends WriteTarget>(
 
 /** The index of the main verb: the first token, or the first after the WITH clause. */
 function verbIndex(tokens: readonly Token[]): number {
-  const hasWithClause = isWord(tokens[0], "WITH");
-  const at = tokens.findIndex(
-    (token) =>
-      token.depth === 0 && (!hasWithClause || isWord(token, "INSERT", "REPLACE", "UPDATE", "DELETE", "SELECT")),
-  );
+  const at = verbIndexOf(tokens);
   const verb = tokens[at];
   if (isWord(verb, "INSERT", "REPLACE", "UPDATE", "DELETE")) return at;
   throw new AppError(
@@ -93,6 +90,7 @@ function resolveTarget<Target extends WriteTarget>(
       hint: "Leave the database name out.",
     });
   }
+  if (name !== undefined && isReserved(name)) throw reservedNameError(name);
   const target = name === undefined ? undefined : find(name);
   if (target === undefined) {
     throw new AppError("sql-error", `no such table: ${name ?? tokens[nameAt]?.text ?? "(none)"}`, {

@@ -6,6 +6,7 @@
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
+import { missingRowid } from "../sql/rowid-names.js";
 
 const FATAL = /^SQLITE_(FULL|IOERR|CORRUPT|NOTADB|READONLY|CANTOPEN|NOMEM)/;
 const NO_MEMORY = /^SQLITE_(NOMEM|IOERR_NOMEM)/;
@@ -56,6 +57,14 @@ export function transactionError(thrown: unknown): AppError {
   return error.code === "store-failed" ? error : new AppError("store-failed", error.message, { cause: thrown });
 }
 
+/** Explains an error that plain SQLite may not have raised for the same schema. Undefined for any other message. */
+export function hintOnDifference(message: string): string | undefined {
+  if (missingRowid(message) !== undefined)
+    return "Replicated tables have no row ids. Use the primary key, or delete in batches with DELETE … ORDER BY … LIMIT.";
+  if (!message.startsWith("no such index: ")) return undefined;
+  return "INDEXED BY works only for the target of an UPDATE or DELETE. Elsewhere, leave it out, and SQLite chooses the index.";
+}
+
 /** The error for a user's statement. */
 export function sqlError(thrown: unknown): AppError {
   const code = thrown instanceof Database.SqliteError ? thrown.code : undefined;
@@ -67,10 +76,10 @@ export function sqlError(thrown: unknown): AppError {
       hint: "Check the disk under the data directory.",
     });
   }
-  const hint =
-    code?.startsWith("SQLITE_CONSTRAINT") === true ? "The row breaks a constraint of the schema." : undefined;
   // Users know the table by its own name, not by that of the table with the rows.
   const message = messageOf(thrown).replaceAll(`${RESERVED_PREFIX}rows_`, "");
+  const breaksConstraint = code?.startsWith("SQLITE_CONSTRAINT") === true;
+  const hint = breaksConstraint ? "The row breaks a constraint of the schema." : hintOnDifference(message);
   // If the message is about a missing value or a wrong type in `table.column`, report that column as the field.
   const field = /(?:NOT NULL constraint failed:|value in \w+ column) \w+\.(\w+)$/.exec(message)?.[1];
   return new AppError("sql-error", message, {

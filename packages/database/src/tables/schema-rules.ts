@@ -56,6 +56,12 @@ export function assertUsable({ tables, indexes, views }: Schema): void {
       });
     }
     for (const column of columns) refuseLongName(column.name);
+    // SQLite gives such a column of a view another name, so queries would read the constant instead.
+    const constant = columns.find((column) => /^(true|false)$/i.test(column.name));
+    if (constant !== undefined) {
+      const message = `${name}.${constant.name} has the name of a constant`;
+      throw new AppError("schema-invalid", message, { hint: "Choose another name." });
+    }
     if (columns.some((column) => column.name === appColumn && column.isGenerated)) {
       throw new AppError("schema-invalid", `table ${name}: @app names ${appColumn}, which is generated`, {
         hint: "Name a stored column: generated columns are not replicated.",

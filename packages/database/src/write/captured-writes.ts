@@ -76,10 +76,13 @@ export class CapturedWrites {
 
   #runStatement(statement: Statement, counter: WriteCounter | undefined): number {
     counter?.beginStatement(statement);
-    const { compiled, table, checkPlan } = this.#statements.get(statement, counter);
+    const { compiled, table, parameters, checkPlan } = this.#statements.get(statement, counter);
     this.#capture.ensureTriggers(table);
     for (const value of Object.values(statement.params)) assertUnicode(value, "a parameter");
-    const values = bindable(statement);
+    const values = bindable({
+      sql: statement.sql,
+      params: parameters.valuesOf(statement.params, statement.typed === true),
+    });
     // For a statement with a budget, this throws if SQLite's plan would do work that cannot be counted.
     checkPlan?.(values);
     return compiled.run(...values).changes;

@@ -1,17 +1,21 @@
 /**
  * Compiles users' write statements, and caches them by their SQL text. Before compiling, it redirects a statement to
- * the table that holds the rows, and optionally adds functions that count its cost and check its values. When the cache
- * is full, the least recently used statements are evicted.
+ * the table that holds the rows, checks that this leaves its meaning unchanged, and optionally adds functions that count
+ * its cost and check its values. When the cache is full, the least recently used statements are evicted.
  */
 import { AppError, must, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
+import { DeclaredSchema } from "../declared/declared-schema.js";
 import { assertUnicode } from "../rows/unicode.js";
+import { addJsonContains } from "../sql/json-contains.js";
+import { JsonParameters } from "../sql/json-parameters.js";
+import { assertNoReservedStrings } from "../sql/reserved.js";
 import { rewriteWrite } from "../sql/write-statement.js";
 import type { DatabaseLimits } from "../sqlite/limits.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
 import { assertShortSql } from "../sqlite/text-limit.js";
 import type { Table } from "../tables/layout.js";
-import { TypedStatements } from "./typed-values.js";
+import { storedBySpellingIn, TypedStatements } from "./typed-values.js";
 import { type CountedSql, tooCostly, type WriteCounter } from "./write-counter.js";
 
 interface CompiledWrite {
@@ -20,6 +24,8 @@ interface CompiledWrite {
   readonly table: Table;
   /** Whether the statement checks its values against the types of their columns. */
   readonly isTyped: boolean;
+  /** Decides what its JSON parameters mean. */
+  readonly parameters: JsonParameters;
   /** Set if the statement counts its cost. */
   readonly checkPlan: CountedSql["checkPlan"] | undefined;
 }
@@ -36,6 +42,7 @@ export class StatementCache {
   readonly #find: FindTable;
   readonly #limits: DatabaseLimits;
   readonly #typed: TypedStatements;
+  readonly #declared: DeclaredSchema;
   /** The statements by their SQL text, least recently used first. */
   readonly #statements = new Map<string, CompiledWrite>();
   /** The total length of the cached statements' texts. */
@@ -44,6 +51,8 @@ export class StatementCache {
   constructor(db: Database, find: FindTable, limits: DatabaseLimits) {
     this.#db = db;
     this.#typed = new TypedStatements(db);
+    this.#declared = new DeclaredSchema(db);
+    addJsonContains(db);
     this.#find = find;
     this.#limits = limits;
   }
@@ -78,18 +87,26 @@ export class StatementCache {
       let found: Table | undefined;
       const redirectedSql = rewriteWrite(sql, (name) => (found = this.#find(name)));
       const table = must(found, "the table of a write");
-      return this.#compileWithChecks(redirectedSql, table, isTyped, counter);
+      assertNoReservedStrings(redirectedSql, (text) => this.#db.prepare(text));
+      this.#declared.assertSameWrite(sql, table, redirectedSql);
+      const parameters = new JsonParameters(sql, storedBySpellingIn(table));
+      return { ...this.#compileWithChecks(redirectedSql, table, isTyped, counter), table, isTyped, parameters };
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
     }
   }
 
-  #compileWithChecks(sql: string, table: Table, isTyped: boolean, counter: WriteCounter | undefined): CompiledWrite {
+  #compileWithChecks(
+    sql: string,
+    table: Table,
+    isTyped: boolean,
+    counter: WriteCounter | undefined,
+  ): Pick<CompiledWrite, "compiled" | "checkPlan"> {
     try {
       const counted = counter?.rewrite(sql, table);
       const text = counted?.sql ?? sql;
       const compiled = this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(text, table) : text);
-      return { compiled, table, isTyped, checkPlan: counted?.checkPlan };
+      return { compiled, checkPlan: counted?.checkPlan };
     } catch (thrown) {
       // If the user's own SQL is invalid, this throws an error that quotes it without our additions.
       this.#db.prepare(sql);

@@ -31,6 +31,9 @@ import { StatementCache } from "./statement-cache.js";
  */
 const CACHED_MAX = 16;
 
+/** Sets `last_insert_rowid()` and `changes()` to 0, as on a new connection. They would describe the previous trial. */
+const RESET_COUNTERS = "INSERT INTO temp._patina (rowid) VALUES (0); DELETE FROM temp._patina WHERE 0";
+
 export interface TrialResult {
   /** Simple writes by key that have the same effect as the user's SQL. */
   readonly statements: readonly Statement[];
@@ -54,6 +57,12 @@ export class TrialRunner {
     // Changes stay in memory, where they count against the limit of the process, and never reach the file.
     this.#db.pragma("cache_spill = OFF");
     this.#db.pragma("temp_store = MEMORY");
+    this.#db.exec("CREATE TEMP TABLE _patina (unused)");
+    this.#db.function("total_changes", () => {
+      throw new AppError("sql-not-allowed", "total_changes() would count other clients' writes", {
+        hint: "Use changes(), or the counts in the response.",
+      });
+    });
   }
 
   /** Runs one trial. Throws the same errors as running the statements on the main thread would. */
@@ -68,6 +77,7 @@ export class TrialRunner {
       throw transactionError(thrown);
     }
     try {
+      this.#db.exec(RESET_COUNTERS);
       const { pending, rowsAffected } = executor.run(statements);
       checkLimits(pending, limits);
       return { statements: pending.map(writeByKey), rowsAffected };

@@ -4,11 +4,18 @@
  * converted directly. SQL statements are rewritten to pass each value that SQLite could alter through a function:
  *
  *   UPDATE t SET n = ?   →   UPDATE t SET n = _patina_value(0, ?)
+ *
+ * A SELECT is never edited, because its other clauses could then see the converted value, and select other rows. Its
+ * results are checked instead:
+ *
+ *   INSERT INTO t (n) WITH _patina_source (c0) AS MATERIALIZED (SELECT …) SELECT _patina_result(0, c0) FROM _patina_source
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { assignmentsOf } from "../sql/assignments.js";
-import { foldName, type Token, tokenize } from "../sql/tokens.js";
+import { type Assignment, assignmentsOf, type SourceQuery } from "../sql/assignments.js";
+import { tokensInParentheses } from "../sql/clauses.js";
+import type { IsStoredBySpelling } from "../sql/json-parameters.js";
+import { foldName, isWord, type Token, tokenize } from "../sql/tokens.js";
 import { convertToColumnType, type TypedColumn } from "../tables/column-value.js";
 import type { Table } from "../tables/layout.js";
 import { columnUnknown } from "./object.js";
@@ -47,6 +54,10 @@ function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
 const VALUE = "_patina_value";
 /** The function that wraps computed values. It checks only text, and leaves numbers as SQL has computed them. */
 const RESULT = "_patina_result";
+/** The name of a query whose results are checked. */
+const SOURCE = "_patina_source";
+
+type Tokens = readonly Token[];
 
 export class TypedStatements {
   /** The functions' first argument is an index of this list. It has each column of the schema once at most. */
@@ -63,26 +74,82 @@ export class TypedStatements {
 
   /** Returns the statement with a check around each expression that needs one. */
   rewrite(sql: string, table: Table): string {
+    const assignments = assignmentsOf(tokenize(sql), () => table.insertColumns);
     let rewritten = "";
     let copiedUpTo = 0;
-    for (const { column: name, expression } of assignmentsOf(tokenize(sql), () => table.insertColumns)) {
-      const column = table.typed.get(foldName(name));
-      const check = column && checkOf(column, expression);
-      if (column === undefined || check === undefined) continue;
-      if (!this.#columns.includes(column)) this.#columns.push(column);
-      const start = expression[0]?.start ?? copiedUpTo;
-      const end = expression.at(-1)?.end ?? copiedUpTo;
-      rewritten += `${sql.slice(copiedUpTo, start)} ${check}(${this.#columns.indexOf(column)}, ${sql.slice(start, end)})`;
+    // All assignments of one query form a group, and any other assignment is a group by itself.
+    for (const group of Map.groupBy(assignments, (it) => it.source?.query ?? it).values()) {
+      const query = group[0]?.source?.query;
+      const tokens = query?.tokens ?? group[0]?.expression ?? [];
+      const start = tokens[0]?.start ?? copiedUpTo;
+      const end = tokens.at(-1)?.end ?? copiedUpTo;
+      const text = sql.slice(start, end);
+      const checked = query ? this.#checkedQuery(text, query, group, table) : this.#checked(text, group, table);
+      if (checked === text) continue;
+      rewritten += `${sql.slice(copiedUpTo, start)} ${checked} `;
       copiedUpTo = end;
     }
     return rewritten + sql.slice(copiedUpTo);
   }
+
+  #checkedQuery(text: string, query: SourceQuery, assignments: readonly Assignment[], table: Table): string {
+    const byPosition = Map.groupBy(assignments, ({ source }) => `c${source?.position}`);
+    const names = [...byPosition.keys()].join();
+    const results = [...byPosition].map(([name, ofColumn]) => this.#checked(name, ofColumn, table)).join();
+    if (results === names) return text;
+    // MATERIALIZED keeps SQLite from checking rows that the query goes on to discard. An upsert needs the WHERE.
+    const rows = query.isOneRow ? `SELECT * FROM (${text}) LIMIT 1` : text;
+    return `WITH ${SOURCE} (${names}) AS MATERIALIZED (${rows}) SELECT ${results} FROM ${SOURCE} WHERE 1`;
+  }
+
+  /** Wraps `text`, which yields the values of these assignments to one column, in a check if they need one. */
+  #checked(text: string, assignments: readonly Assignment[], table: Table): string {
+    const column = table.typed.get(foldName(assignments[0]?.column ?? ""));
+    const expressions = assignments.map(({ expression }) => expression);
+    const check = column && checkOf(column, expressions);
+    if (column === undefined || check === undefined) return text;
+    if (!this.#columns.includes(column)) this.#columns.push(column);
+    return `${check}(${this.#columns.indexOf(column)}, ${text})`;
+  }
 }
 
-/** Returns the SQL function that checks the expression, or undefined if the column could not alter a user's value. */
-function checkOf({ kind }: TypedColumn, expression: readonly Token[]): string | undefined {
+/** Returns the SQL function that checks the expressions, or undefined if the column could not alter a user's value. */
+function checkOf({ kind }: TypedColumn, expressions: readonly Tokens[]): string | undefined {
   if (kind === "any" || kind === "blob") return undefined;
-  if (expression.length === 1 && expression[0]?.kind === "parameter") return VALUE;
-  const hasUserValue = expression.some((token) => token.kind === "parameter" || token.kind === "string");
-  return hasUserValue && kind !== "text" ? RESULT : undefined;
+  const isParameter = ([token, ...more]: Tokens): boolean => more.length === 0 && token?.kind === "parameter";
+  const isTextOrNull = ([token, ...more]: Tokens): boolean =>
+    more.length === 0 && (token?.kind === "string" || isWord(token, "NULL"));
+  if (expressions.some(isParameter) && expressions.every((it) => isParameter(it) || isTextOrNull(it))) return VALUE;
+  return kind !== "text" && expressions.some(hasUserValue) ? RESULT : undefined;
+}
+
+/** The arguments of `strftime` do not count. Its "05" for May is a number, whose leading zero nobody wants to keep. */
+function hasUserValue(expression: Tokens): boolean {
+  for (let at = 0; at < expression.length; at++) {
+    const token = expression[at];
+    if (token?.kind === "parameter" || token?.kind === "string") return true;
+    if (isWord(token, "STRFTIME")) at += tokensInParentheses(expression, at + 1).length + 1;
+  }
+  return false;
+}
+
+/**
+ * Tells which parameters of a write to `table` may end up in a TEXT column or a BLOB key. There, the real 3.0 would
+ * become another text than the integer 3, or another spelling of its key.
+ */
+export function storedBySpellingIn(table: Table): IsStoredBySpelling {
+  const blobKeys = table.key.filter((_, at) => table.keyAffinities[at] === "blob").map(foldName);
+  const isAffected = (name: string): boolean => blobKeys.includes(name) || table.typed.get(name)?.kind === "text";
+  let stored: ReadonlySet<Token> | undefined;
+  return (parameter, tokens) => {
+    // Values that pass through a subquery are not traced, so any of them could become a key.
+    stored ??= new Set(
+      blobKeys.length > 0 && tokens.some((token) => isWord(token, "SELECT", "WITH"))
+        ? tokens
+        : assignmentsOf(tokens, () => table.insertColumns).flatMap((it) =>
+            isAffected(foldName(it.column)) ? it.expression : [],
+          ),
+    );
+    return stored.has(parameter);
+  };
 }

@@ -3,8 +3,8 @@
  * deadlines, and one exists for compatibility with Corrosion. SQLite's date functions are replaced by versions that
  * reject the current time, because such a result would change without any row changing, and clients would not be told.
  */
-import { isDeepStrictEqual } from "node:util";
 import { AppError, type SqlValue } from "@patina/base";
+import { addJsonContains } from "@patina/database/threads";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 
 /**
@@ -66,21 +66,4 @@ function originalFunction(name: string): (values: unknown[]) => unknown {
     }
     return statement.pluck().get(values);
   };
-}
-
-/** `corro_json_contains(part, whole)`, which queries written for Corrosion use. */
-export function addJsonContains(db: Database): void {
-  db.function("corro_json_contains", { deterministic: true }, (part: unknown, whole: unknown) => {
-    if (typeof part !== "string" || typeof whole !== "string") throw new Error("corro_json_contains takes JSON text");
-    return contains(JSON.parse(part), JSON.parse(whole)) ? 1n : 0n;
-  });
-}
-
-function contains(part: unknown, whole: unknown): boolean {
-  if (!isObject(part) || !isObject(whole)) return isDeepStrictEqual(part, whole);
-  return Object.entries(part).every(([name, value]) => Object.hasOwn(whole, name) && contains(value, whole[name]));
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

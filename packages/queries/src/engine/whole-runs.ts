@@ -7,7 +7,7 @@
  * reread when host 2 changes.
  */
 import { AppError, type SqlValue } from "@patina/base";
-import { sqlError } from "@patina/database/threads";
+import { DeclaredSchema, sqlError } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 import { tooLarge } from "./limits.js";
 import type { KeyedPlan } from "./plan/keyed-plan.js";
@@ -60,10 +60,12 @@ export interface Run {
 
 export class WholeRuns {
   readonly #db: Database;
+  readonly #declared: DeclaredSchema;
 
   /** `db` must be a read-only connection for this object alone. */
   constructor(db: Database) {
     this.#db = db;
+    this.#declared = new DeclaredSchema(db);
     const skipDeadlineCheck = (): undefined => undefined; // The parent kills this process at the deadline.
     addLiveFunctions(db, skipDeadlineCheck);
   }
@@ -92,7 +94,7 @@ export class WholeRuns {
     const schemaVersion = Number(this.#db.pragma("schema_version", { simple: true }));
     if (planned?.schemaVersion === schemaVersion) return planned;
     try {
-      return { plan: planOf(this.#db, spec), schemaVersion };
+      return { plan: planOf(this.#db, this.#declared, spec), schemaVersion };
     } catch (thrown) {
       // If the query could be planned before, the new schema is the cause of the failure.
       throw planned === undefined ? thrown : schemaChanged(sqlError(thrown).message);

@@ -4,13 +4,24 @@
  * that they can be killed, because SQLite cannot be interrupted in a thread.
  */
 import { AppError, valueToJson } from "@patina/base";
-import { assertReadStatement, bindable } from "@patina/database/threads";
+import {
+  addJsonContains,
+  assertReadStatement,
+  bindable,
+  DeclaredSchema,
+  JsonParameters,
+} from "@patina/database/threads";
 import { serveQueries } from "./serve-queries.js";
 
+let declared: DeclaredSchema | undefined;
+
 serveQueries({
-  start: (db, sql, params) => {
+  open: addJsonContains,
+  start: (db, sql, sent) => {
     assertReadStatement(sql);
-    const statement = db.prepare(sql);
+    declared ??= new DeclaredSchema(db);
+    const statement = declared.connectionFor({ sql, params: sent }).prepare(sql);
+    const params = new JsonParameters(sql).valuesOf(sent, true);
     if (!statement.readonly || !statement.reader) {
       throw new AppError("sql-not-allowed", "the statement is not a read-only query", { hint: "Send one SELECT." });
     }

@@ -99,7 +99,9 @@ function conditionErrors(schema: Schema, where: string): Map<string, string> {
   const empty = new Database(":memory:").exec(schema.sql);
   for (const { name } of schema.tables) {
     try {
-      for (const it of [where, `(${where}\n)`]) empty.prepare(`SELECT 1 FROM ${quoteName(name)} WHERE ${it}`).bind();
+      // The subquery hides the row id, which differs between the checkpoint and the agent.
+      const rows = `(SELECT * FROM ${quoteName(name)}) AS ${quoteName(name)}`;
+      for (const it of [where, `(${where}\n)`]) empty.prepare(`SELECT 1 FROM ${rows} WHERE ${it}`).bind();
     } catch (thrown) {
       errors.set(name, messageOf(thrown));
     }

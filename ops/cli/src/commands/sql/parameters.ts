@@ -3,7 +3,7 @@
  * becomes NULL, a value in JSON quotes is text, and a plain number is a number. Some numbers would lose their
  * spelling: `007` therefore always stays text, and `1.10` does if it is stored in or compared with a text column.
  */
-import type { PatinaClient } from "@patina/api/client";
+import { LongNumber, type PatinaClient } from "@patina/api/client";
 import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Token } from "@patina/database";
@@ -58,7 +58,9 @@ function evidentValue(text: string): unknown {
   }
 }
 
-function numberOf(text: string): bigint | number {
+function numberOf(text: string): bigint | number | LongNumber {
+  // The agent must see the point of `2.0`, which makes it a real in arithmetic.
+  if (/\.0+$/.test(text) && Number.isSafeInteger(Number(text))) return new LongNumber(text);
   const number = exactInteger(text) ?? (text.includes(".") ? exactReal(text) : undefined);
   if (number !== undefined) return number;
   throw new AppError("bad-request", `the parameter ${text} is too large or too precise to be sent as a number`, {

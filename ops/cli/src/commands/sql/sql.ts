@@ -197,14 +197,15 @@ interface RouterLine {
   readonly eoq?: { readonly missing: readonly { readonly reason: string }[] };
   readonly error?: string;
   readonly code?: ErrorCode;
+  readonly hint?: string;
 }
 
 async function throughRouter(router: PatinaClient, region: string, body: unknown): Promise<Omit<RegionRows, "region">> {
   const found = { columns: [] as string[], rows: [] as unknown[][] };
   const path = urlOf(API.query, { query: { scope: `region:${region}` } });
   for await (const event of router.events(path, { method: "POST", body })) {
-    const { columns, row, eoq, error, code = "sql-error" } = event as RouterLine;
-    if (error !== undefined) throw new AppError(code, error);
+    const { columns, row, eoq, error, code = "sql-error", hint } = event as RouterLine;
+    if (error !== undefined) throw new AppError(code, error, hint === undefined ? {} : { hint });
     // The router's first column is the region.
     if (columns !== undefined) found.columns = columns.slice(1);
     if (row !== undefined) found.rows.push(row[1].slice(1));

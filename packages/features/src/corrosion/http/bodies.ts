@@ -4,7 +4,7 @@
  * of bytes. Invalid bodies are rejected with Corrosion's status codes and error texts.
  */
 import { isUtf8 } from "node:buffer";
-import { assertFewStatements, defaultApiLimits, LongNumber, parseKeepingReals } from "@patina/api";
+import { assertFewStatements, defaultApiLimits, LongNumber, namedParameters, parseKeepingReals } from "@patina/api";
 import { messageOf, shortened, type SqlValue, type Statement } from "@patina/base";
 import { parse } from "lossless-json";
 import { HttpError } from "./exchange.js";
@@ -69,8 +69,7 @@ export function statementOf(body: unknown): Statement {
     throw shapeError(`a statement has at most ${parametersMax} parameters`);
   if (Array.isArray(rawParams)) return { sql, params: rawParams.map(valueOf) };
   if (!isObject(rawParams)) throw invalidStatementError();
-  const named = Object.entries(rawParams).map(([name, value]) => [name.replace(/^[:@$]/, ""), valueOf(value)] as const);
-  return { sql, params: Object.fromEntries(named) };
+  return { sql, params: namedParameters(rawParams, valueOf) };
 }
 
 export function tablesOf(body: unknown): string[] {

@@ -3,7 +3,7 @@
  * errors into those texts and status codes. An error with no equivalent keeps Patina's message, code and hint.
  */
 import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
-import { numberParameters, tokenize } from "@patina/database/threads";
+import { hintOnDifference, numberParameters, tokenize } from "@patina/database/threads";
 import { jsonHttpError, type HttpError } from "./exchange.js";
 
 const MULTIPLE_STATEMENTS = "Multiple statements provided";
@@ -11,6 +11,7 @@ const MULTIPLE_STATEMENTS = "Multiple statements provided";
 const COUNTED_CHARS_MAX = 256 << 10;
 const TRANSIENT_CODES: readonly AppError["code"][] = ["too-many", "not-ready", "store-busy", "member-doubled"];
 const CLIENT_ERROR_CODES: readonly AppError["code"][] = [
+  "bad-request",
   "sql-error",
   "sql-not-allowed",
   "sql-deadline",
@@ -21,7 +22,7 @@ const CLIENT_ERROR_CODES: readonly AppError["code"][] = [
 export function fullErrorText(thrown: unknown): string {
   const { message: fullMessage, hint, code } = asAppError(thrown);
   const message = shortened(fullMessage);
-  if (code === "sql-error") return message;
+  if (code === "sql-error") return withDifference(message);
   return `${message} (${code})${hint === undefined ? "" : `. ${hint}`}`;
 }
 
@@ -43,7 +44,13 @@ function rusqliteMessage(error: AppError, statements: readonly Statement[]): str
   if (/may not run (SELECT|VALUES)$|^RETURNING/.test(message))
     return "Execute returned results - did you mean to call query?";
   if (message === "no such table: (none)") return "incomplete input";
-  return code === "sql-error" ? (parameterCountMessage(error, statements) ?? message) : undefined;
+  return code === "sql-error" ? (parameterCountMessage(error, statements) ?? withDifference(message)) : undefined;
+}
+
+/** Corrosion's errors have no hints, but an error that it would not have raised needs one. */
+function withDifference(message: string): string {
+  const hint = hintOnDifference(message);
+  return hint === undefined ? message : `${message}. ${hint}`;
 }
 
 /** Translates the error of a query or a subscription. `ifNoSelect` is the route's text for a statement that writes. */

@@ -3,10 +3,18 @@
  * dialect adds Corrosion's bookkeeping tables and SQL functions, and accepts strings in double quotes. It runs in a
  * child process, which calls `open` for its connection, `start` for each query, and `line` to format each result row.
  */
-import { Ranges, type SqlValue, type Statement } from "@patina/base";
-import { addJsonContains, typedCellsText } from "@patina/queries";
-import { Database } from "@patina/sqlite";
-import { assertReadStatement, bindable, isWord, tokenize } from "@patina/database/threads";
+import { must, Ranges, type SqlValue, type Statement } from "@patina/base";
+import { typedCellsText } from "@patina/queries";
+import type { Database } from "@patina/sqlite";
+import {
+  addJsonContains,
+  assertReadStatement,
+  bindable,
+  DeclaredSchema,
+  isWord,
+  JsonParameters,
+  tokenize,
+} from "@patina/database/threads";
 import { shortId } from "../ids.js";
 import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
 
@@ -22,28 +30,19 @@ const BOOKKEEPING = `
     FROM _patina_origins, json_each(patina_spans(gaps));
 `;
 
-/**
- * An empty in-memory database with the schema's tables, in which `requote` compiles statements. The real database would
- * not do, because its tables are views, and SQLite does not compile writes to a view.
- */
-let scratch: { readonly schemaSql: string; readonly db: Database } | undefined;
+let declared: DeclaredSchema | undefined;
 
 /**
- * The current schema, which `start` loads for `requote`. A SQL function cannot query the connection that is calling it,
- * and taking the schema as an argument would let clients execute arbitrary SQL.
+ * The database in which `requote` compiles statements, because SQLite does not compile writes to the real one's views.
+ * `start` loads it, since a SQL function cannot query the connection that is calling it.
  */
-let schemaSql = "";
+let plainCopy: Database | undefined;
 
 /** Rewrites a statement's double-quoted strings. The agent calls this through SQL for writes and subscriptions. */
 function requote(sql: string): string {
   // Leave other statements alone, because some, such as PRAGMA, take effect as soon as they are compiled.
   if (!isWord(tokenize(sql)[0], "SELECT", "VALUES", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE")) return sql;
-  if (scratch?.schemaSql !== schemaSql) {
-    scratch?.db.close();
-    scratch = { schemaSql, db: new Database(":memory:").exec(schemaSql) };
-    addJsonContains(scratch.db);
-  }
-  return withSingleQuotes(scratch.db, sql);
+  return withSingleQuotes(must(plainCopy, "a copy of the schema"), sql);
 }
 
 export const corrosionDialect = {
@@ -57,13 +56,13 @@ export const corrosionDialect = {
 
   start(db: Database, clientSql: string, params: Statement["params"]): { columns: string[]; rows: Iterator<unknown> } {
     assertReadStatement(clientSql);
-    if (clientSql.includes(REQUOTE))
-      schemaSql = String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get());
+    declared ??= new DeclaredSchema(db);
+    if (clientSql.includes(REQUOTE)) plainCopy = declared.plainCopy();
     const sql = withSingleQuotes(db, clientSql);
-    const statement = db.prepare(sql).raw().safeIntegers();
+    const statement = declared.connectionFor({ sql, params }).prepare(sql).raw().safeIntegers();
     return {
       columns: statement.columns().map(({ name }) => name),
-      rows: statement.iterate(...bindable({ sql, params })),
+      rows: statement.iterate(...bindable({ sql, params: new JsonParameters(sql).valuesOf(params, false) })),
     };
   },
 

@@ -5,7 +5,7 @@
  * compile the statement.
  */
 import { messageOf } from "@patina/base";
-import { type Token, tokenize } from "@patina/database/threads";
+import { isRowidName, type Token, tokenize } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 
 /** The name of the SQL function that does this rewrite for statements that run outside the query process. */
@@ -21,7 +21,8 @@ export function isDoubleQuotedStringError(thrown: unknown): boolean {
 export function withSingleQuotes(db: Database, sql: string): string {
   if (!sql.includes('"')) return sql;
   // A quoted word next to a dot or before a parenthesis is always a name, as in `"t"."c"` or `"f"(x)`.
-  const candidates = tokenize(sql).filter(({ text }, i, all) => {
+  const candidates = tokenize(sql).filter(({ text, value }, i, all) => {
+    if (isRowidName(value)) return false; // In Corrosion, this is the row id.
     return text.startsWith('"') && all[i - 1]?.text !== "." && ![".", "("].includes(all[i + 1]?.text ?? "");
   });
   const strings = new Set<Token>();

@@ -8,7 +8,7 @@
  */
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { assertReadStatement, quoteName } from "@patina/database/threads";
+import { assertReadStatement, DeclaredSchema, quoteName } from "@patina/database/threads";
 import { wireTypeOf } from "../column-types.js";
 import type { Column } from "../compiler/scope.js";
 import { compileStatement } from "../compiler/statement.js";
@@ -31,12 +31,13 @@ const MISTAKE = /^(misuse of|aggregate functions are not allowed|no such (table|
 
 export class PostgresDialect {
   #schema: Schema | undefined;
+  #declared: DeclaredSchema | undefined;
 
   open(db: Database): void {
     const schema = new Schema(db);
     this.#schema = schema;
-    addFunctions(db);
-    addAggregates(db);
+    this.#declared = new DeclaredSchema(db, { addFunctions: addAllFunctions, isTranslated: true });
+    addAllFunctions(db);
     // The catalogs call `patina_type` to get the type id of the column at a given position in a table.
     db.function("patina_type", { safeIntegers: true }, (table: string, place: bigint) => {
       return BigInt(wireTypeOf(schema.cached(table)?.columns[Number(place)]?.type ?? "any").oid);
@@ -71,7 +72,7 @@ export class PostgresDialect {
     const schema = must(this.#schema, "an open database");
     const { oids, values } = unpacked(params);
     const { sql, columns, parameters } = compileForSqlite(db, schema, text, oids);
-    const statement = prepared(db, sql).raw().safeIntegers();
+    const statement = prepared(must(this.#declared, "an open database"), sql).raw().safeIntegers();
     // A parameter without a declared type gets the one that the compiler has inferred.
     const resolvedOids = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
     const heading = {
@@ -95,6 +96,11 @@ export class PostgresDialect {
   }
 }
 
+function addAllFunctions(db: Database): void {
+  addFunctions(db);
+  addAggregates(db);
+}
+
 /** Compiles a query into SQLite's SQL. `oids` are the type ids that the client has declared for the parameters. */
 function compileForSqlite(db: Database, schema: Schema, text: string, oids: readonly number[]) {
   schema.refresh();
@@ -115,9 +121,9 @@ function compileForSqlite(db: Database, schema: Schema, text: string, oids: read
  * Prepares the compiled SQL. The compiler has already checked names and types, so a rejection by SQLite is reported as
  * an unsupported query, unless the error matches `MISTAKE`.
  */
-function prepared(db: Database, sql: string): PreparedStatement {
+function prepared(declared: DeclaredSchema, sql: string): PreparedStatement {
   try {
-    return db.prepare(sql);
+    return declared.connectionFor({ sql, params: [] }).prepare(sql);
   } catch (thrown) {
     const isRejected = thrown instanceof Error && "code" in thrown && thrown.code === "SQLITE_ERROR";
     if (!isRejected || MISTAKE.test(thrown.message)) throw thrown;

@@ -65,7 +65,7 @@ test.each([
   expect([plan.keyed?.unit, plan.tables.toSorted().join(), plan.isPolled]).toEqual([unit, tables, false]);
 });
 
-test.each(["_patina_origins", "sqlite_schema", "pragma_page_count"])("a query of %s is polled", (table) => {
+test.each(["_patina_origins", "dbstat", "pragma_page_count"])("a query of %s is polled", (table) => {
   expect(planFor(`SELECT * FROM ${table}`).isPolled).toBe(true);
 });
 
@@ -92,6 +92,7 @@ describe("refuses, with the reason", () => {
     ["SELECT julianday('NO' || 'W')", "julianday()"],
     ["SELECT id FROM recent", "date()"],
     ["SELECT CURRENT_TIMESTAMP FROM machines", "the current time"],
+    ["SELECT name FROM sqlite_schema", "the schema"],
     ["DELETE FROM machines", "DELETE"],
     ["SELECT id FROM machines; SELECT 1", "more than one statement"],
     ["", "an empty statement"],
@@ -105,6 +106,7 @@ describe("refuses, with the reason", () => {
   const broken: readonly (readonly [sql: string, params: LiveParams])[] = [
     ["SELECT id FROM nowhere", []],
     ["SELECT nope FROM machines", []],
+    ["SELECT value FROM json_each('[1]') WHERE EXISTS (SELECT 1 FROM machines WHERE rowid = value)", []],
     ["SELECT id FROM machines WHERE 1) OR (1", []],
     ["SELECT id FROM machines WHERE", []],
     ["SELECT id FROM machines WHERE app = ?", []],

@@ -8,6 +8,8 @@ import { AppError, messageOf, sizeOfValue, type SqlValue } from "@patina/base";
 import {
   assertReadStatement,
   COPIES_MAX,
+  type DeclaredSchema,
+  JsonParameters,
   maxValueCopies,
   isWord,
   numberParameters,
@@ -21,7 +23,7 @@ import { rejectCurrentTime } from "./current-time.js";
 import type { ConstantOf } from "./equalities.js";
 import { type KeyedPlan, keyedPlanOf } from "./keyed-plan.js";
 import { readProgram } from "./program.js";
-import { isNamed, selectParts, type Tokens } from "./select-parts.js";
+import { selectParts, type Tokens } from "./select-parts.js";
 
 export interface Plan {
   /** The query, with its parameters renamed to `@p1`, `@p2`, … */
@@ -54,9 +56,14 @@ const CHEAP_CHARS_MAX = 256 << 10;
 const FILE_INFO_TABLES = /^(pragma_\w+|dbstat)$/i;
 
 /** Plans a query. Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
-export function planOf(db: Database, spec: QuerySpec): Plan {
+export function planOf(db: Database, declared: DeclaredSchema, spec: QuerySpec): Plan {
   const tokens = selectTokens(spec.sql);
   const resultColumns = db.prepare(spec.sql).columns();
+  if (declared.connectionFor(spec) !== db) {
+    throw new AppError("subscription-unsupported", "a live query cannot read the schema", {
+      hint: "Read it with an ordinary query, or from /v1/schema.",
+    });
+  }
 
   const { bound, toSql, constantOf } = renameParameters(spec, tokens);
   const sql = toSql(tokens);
@@ -65,7 +72,7 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
   const { tables, readsInternalTables, hasVirtualTable, aggregates } = readProgram(db, sql, bound);
   const schemaSql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get();
   const schema = parseSchema(String(schemaSql));
-  const queryAndViews = withViews(tokens, schema.views);
+  const queryAndViews = [tokens, ...declared.viewsIn(tokens).map((view) => view.tokens)];
   for (const tokenList of queryAndViews) rejectCurrentTime(tokenList, constantOf);
   const readsFileInfo = hasVirtualTable && queryAndViews.flat().some(({ value }) => FILE_INFO_TABLES.test(value));
 
@@ -89,7 +96,7 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
 /** Renames the parameters to `@p1`, `@p2`, …, so that they keep their values when clauses are rearranged. */
 function renameParameters(spec: QuerySpec, tokens: Tokens) {
   const parameters = numberParameters(tokens);
-  const bound = bindParameters(parameters, spec.params);
+  const bound = bindParameters(parameters, new JsonParameters(spec.sql).valuesOf(spec.params, spec.form !== "typed"));
   /** Turns any part of the query back into SQL, with the new names. */
   const toSql = (tokenList: Tokens): string => sqlWithRenamedParameters(spec.sql, tokenList, parameters);
   /** The value of a parameter or a literal. Undefined for any other token. */
@@ -128,21 +135,6 @@ function selectTokens(sql: string): Tokens {
     throw new AppError("subscription-unsupported", messageOf(cause), { hint: "Subscribe to one SELECT." });
   }
   return tokens;
-}
-
-/** Returns the tokens of the query, and of each view that the query names directly or through other views. */
-function withViews(tokens: Tokens, views: readonly { name: string; sql: string }[]): Tokens[] {
-  const texts = [tokens];
-  const unseen = new Set(views);
-  // `texts` grows during the loop, so that views within views are found too.
-  for (const text of texts) {
-    for (const view of unseen) {
-      if (!text.some((token) => token.kind !== "string" && isNamed(token, view.name))) continue;
-      unseen.delete(view);
-      texts.push(tokenize(view.sql));
-    }
-  }
-  return texts;
 }
 
 function compiles(db: Database, sql: string): boolean {

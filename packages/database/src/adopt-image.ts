@@ -7,12 +7,25 @@ import { AppError, type Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { storedHashesAddUp } from "./check/scrub.js";
 import { readDelta } from "./files/delta.js";
-import { Digest } from "./log/digest.js";
+import { OWN_TABLES } from "./files/image-facts.js";
+import { suspectTables } from "./key-repair/suspect-tables.js";
+import { Digest, sumText } from "./log/digest.js";
 import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
 import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
 import { ReplicatedDatabase } from "./replicated-database.js";
 import { assertClusterAndDigest, assertRowsMatchDigest, corruptionAsDamage, damaged, inImage } from "./image-checks.js";
+
+interface DeltaToApply {
+  readonly path: string;
+  readonly digest: string;
+  readonly schemaSql?: string;
+  /**
+   * The digest of each table, for a delta that a release up to 0.7.0 has taken. Its total digest may include a table
+   * that equal keys had damaged. The restore does not reproduce that damage, and then compares only the other tables.
+   */
+  readonly earlierTables?: Readonly<Record<string, { readonly digest: string }>> | undefined;
+}
 
 export interface AdoptImage {
   readonly cluster: string;
@@ -21,7 +34,7 @@ export interface AdoptImage {
   /**
    * The deltas to apply, in order. Each has the digest to expect afterwards, and the schema of the agent that took it.
    */
-  readonly deltas?: readonly { readonly path: string; readonly digest: string; readonly schemaSql?: string }[];
+  readonly deltas?: readonly DeltaToApply[];
   /** Set if `scrubImage` has already verified this exact file, so that its rows need not be hashed again. */
   readonly isScrubbed?: boolean;
   /** The cluster's generation, a number that rises whenever an operator restores the cluster. */
@@ -55,10 +68,11 @@ function applyAndVerify(imagePath: string, options: AdoptImage): void {
   // This check is quick, because it compares only the digest that the file has recorded, and reads no rows.
   inImage(imagePath, (image) => assertClusterAndDigest(image, { cluster, digest }));
   // Opening the image as a database also creates any missing system tables, so it may be needed even without deltas.
-  if (deltas.length > 0 || lacksSystemTables(imagePath)) openAndApplyDeltas(imagePath, options, deltas);
+  const mustOpen = deltas.length > 0 || lacksSystemTables(imagePath);
+  const finalDigest = mustOpen ? openAndApplyDeltas(imagePath, options, deltas) : digest;
   extendSchema(imagePath, options);
   inImage(imagePath, (image) => {
-    assertClusterAndDigest(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
+    assertClusterAndDigest(image, { cluster, digest: finalDigest });
     // Hashing every row again is slow. It is unnecessary if the image's rows are already verified, because the deltas'
     // rows were hashed as they were applied. It is then enough that the stored hashes add up to the digest.
     if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) assertRowsMatchDigest(image);
@@ -102,10 +116,11 @@ function extendSchema(imagePath: string, options: AdoptImage): void {
   for (const sql of distinctSchemas) if (sql !== schemaIn(imagePath)) openWith(imagePath, options, sql).close();
 }
 
-function openAndApplyDeltas(imagePath: string, options: AdoptImage, deltas: NonNullable<AdoptImage["deltas"]>): void {
+/** Returns the digest of the result. */
+function openAndApplyDeltas(imagePath: string, options: AdoptImage, deltas: readonly DeltaToApply[]): string {
   const database = openWith(imagePath, options, schemaIn(imagePath));
   try {
-    for (const [index, { path, digest }] of deltas.entries()) {
+    for (const [index, { path, digest, earlierTables }] of deltas.entries()) {
       const part = index + 1;
       try {
         for (const { changes, empties } of readDelta(path)) database.apply(changes, empties);
@@ -116,13 +131,30 @@ function openAndApplyDeltas(imagePath: string, options: AdoptImage, deltas: NonN
       // A delta may drop tables or columns. The expected digest excludes their data, so finish erasing that data first.
       while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
       const actualDigest = database.digest();
-      if (actualDigest !== digest)
+      if (actualDigest !== digest && !differsOnlyByEqualKeys(imagePath, database, earlierTables))
         throw damaged(`its rows do not follow from the checkpoint before: digest ${actualDigest}, not ${digest}`, part);
     }
     database.makeDurable();
+    return database.digest();
   } finally {
     database.close();
   }
+}
+
+function differsOnlyByEqualKeys(
+  imagePath: string,
+  database: ReplicatedDatabase,
+  expected: DeltaToApply["earlierTables"],
+): boolean {
+  if (expected === undefined) return false;
+  const suspects = inImage(imagePath, suspectTables);
+  const actual = database.tableDigests();
+  const differing = Object.entries(expected).filter(
+    ([name, { digest }]) => !OWN_TABLES.includes(name) && digest !== (actual[name] ?? sumText(0n)),
+  );
+  // The manifest has no digest for a table that its agent's schema lacked.
+  const hasCause = differing.length > 0 || suspects.keys().some((name) => !Object.hasOwn(expected, name));
+  return hasCause && differing.every(([name]) => suspects.has(name));
 }
 
 /** Removes the placeholder ids, and records the generation. */

@@ -37,7 +37,7 @@ export async function* readRowsToCopy(
     if (!isSchemaHistory && !isWanted(table.name)) continue;
     // The epoch and the hybrid logical clock (HLC) together are a row's timestamp.
     const columns = [EPOCH_COLUMN, HLC_COLUMN, ...table.values.map(({ column }) => quoteName(column))];
-    const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
+    const source = { from: quoteName(table.rowsTable), key: table.key, columns };
     for await (const page of readPages(select, source)) {
       const rows = page.map((values) => encodeRow(table, values, scratch, unknown));
       // Yield each schema version separately, so that the copy goes through the same migrations as the source. If

@@ -4,6 +4,8 @@
  */
 import type { SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
+import { keyOrder, keyRange } from "./rows/key-sql.js";
+import { quoteName } from "./sql/tokens.js";
 
 const ROWS_PER_QUERY = 2000;
 
@@ -34,6 +36,7 @@ export async function schemaAt(select: Select): Promise<string> {
 
 interface PagedQuery {
   readonly from: string;
+  /** The names of the key columns, without quotes. */
   readonly key: readonly string[];
   readonly columns: readonly string[];
   readonly where?: string;
@@ -48,9 +51,9 @@ export async function* readPages(select: Select, query: PagedQuery): AsyncGenera
   for (;;) {
     const isFirstPage = lastKey.length === 0;
     // A later page continues after the last key read, as in `(tbl,key) > (?,?)`.
-    const range = isFirstPage ? ANY_ROW : `(${key.join()}) > (${key.map(() => "?").join()})`;
-    const fromClause = `${from} WHERE ${where} AND ${range} ORDER BY ${key.join()} LIMIT ${ROWS_PER_QUERY}`;
-    const rows = await select([...key, ...columns], fromClause, lastKey);
+    const range = isFirstPage ? ANY_ROW : keyRange(key, ">");
+    const fromClause = `${from} WHERE ${where} AND ${range} ORDER BY ${keyOrder(key)} LIMIT ${ROWS_PER_QUERY}`;
+    const rows = await select([...key.map(quoteName), ...columns], fromClause, lastKey);
     yield rows;
     const lastRowOfFullPage = rows[ROWS_PER_QUERY - 1];
     if (lastRowOfFullPage === undefined) return;

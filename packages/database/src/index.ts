@@ -15,6 +15,7 @@
  *   workers/          finding, dropping and rewriting the rows of one worker
  *   log/              the version vector, the change log, the digest, snapshots, tombstones, the quarantine
  *   check/            comparing rows with their digest and with other replicas
+ *   key-repair/       repairing the tables that earlier releases have damaged through equal keys
  *   files/            checkpoint files (images and deltas), and the rows saved before a restore
  *   sqlite/           connections, transactions, limits, errors
  *   sql/              analysing users' SQL, and deciding what is allowed
@@ -52,6 +53,8 @@ export { defaultDatabaseLimits } from "./sqlite/limits.js";
 export { MEMBERS_TABLE_NAME } from "./tables/members.js";
 export type { QuarantineCursor } from "./log/quarantine.js";
 export { encodeBody } from "./rows/body-codec.js";
+export { keyIdentity } from "./rows/key-spellings.js";
+export { keyEquals, keyOrder, keyRange } from "./rows/key-sql.js";
 export { decodeKey, encodeKey } from "./rows/row-codec.js";
 export { encodeState, NO_TABLE } from "./rows/state-codec.js";
 export type { Column } from "./tables/column-schema.js";

@@ -163,7 +163,7 @@ async function readRows(select: Select, table: TableSchema, prefix: string): Pro
     select(columns, from, [prefix, `${prefix.slice(0, -1)}0`, ...params]);
   const pages = readPages(inRange, {
     from: quoteName(table.name),
-    key: table.key.map(quoteName),
+    key: table.key,
     columns: names.map(quoteName),
     where: "id >= ? AND id < ?",
   });

@@ -11,7 +11,7 @@ import type { Digest } from "./log/digest.js";
 import type { Origins } from "./log/origins.js";
 import { decodeKey, rowHash } from "./rows/row-codec.js";
 import { decodeState, encodeState } from "./rows/state-codec.js";
-import type { StoredRow, TableRows } from "./rows/rows.js";
+import { otherSpellingOf, type StoredRow, type TableRows } from "./rows/rows.js";
 
 export interface RepairContext {
   readonly db: Database;
@@ -30,6 +30,8 @@ export function repairRow(
 ): ChangedRow | "unresolved" | "nothing-to-do" {
   const { table } = rows;
   const key = decodeKey(keyBytes, keyBytes.length);
+  // Another spelling is another state of the row, and replication decides between the two.
+  if (otherSpellingOf(db, table.name, rows, { key, keyBytes }) !== undefined) return "nothing-to-do";
   const local = rows.read(key, keyBytes);
   // A stored clock names its writer (`origin`) by a local number. Hashes and peers use a stamp, which has the full id.
   const localStamp = local?.clock && { ...local.clock, origin: origins.originOf(local.clock.origin) };

@@ -36,6 +36,8 @@ import type { Database } from "@patina/sqlite";
 import { Apps } from "./rows/apps.js";
 import { UnknownRows } from "./rows/unknown-rows.js";
 import { Housekeeping } from "./housekeeping.js";
+import { repairKeys } from "./key-repair/repair-keys.js";
+import { KeyRepair } from "./key-repair/repair-record.js";
 import { loadContext } from "./load-context.js";
 import { CheckpointNotes } from "./tables/checkpoint-notes.js";
 import { Merges } from "./merge/merges.js";
@@ -102,6 +104,8 @@ export class ReplicatedDatabase {
   /** Controls the purging of tombstones, and records what has been purged. */
   readonly deletions: Deletions;
   readonly repairs: Repairs;
+  /** What remains to be done after this release has repaired an earlier one's damage to tables with equal keys. */
+  readonly keyRepair: KeyRepair;
   /** The hash chains over each origin's transactions. They reveal clones that have used the same version numbers. */
   readonly chains: Chains;
   /** Records the address and directory at which this file last ran, and other signs that reveal a copied file. */
@@ -144,6 +148,7 @@ export class ReplicatedDatabase {
 
       // Choose the schema, and migrate the file to it. Data that does not fit the schema is kept as "unknown".
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
+      repairKeys(sql, unknownData);
       const previousSchemaSql = readMeta(sql, "schema");
       const migrator = new SchemaMigrator(sql, unknownData);
       const schema = migrator.open(readSchemaFiles);
@@ -179,6 +184,7 @@ export class ReplicatedDatabase {
       this.schemas = new Schemas({ db: plain, author: options.node, adoption: migrator, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
       this.repairs = new Repairs(context, (rows) => this.#refreshSystemState(rows));
+      this.keyRepair = new KeyRepair(context, this.checkpoints);
       this.deletions = new Deletions(context);
       this.workerRows = new WorkerRows(context, this.workers, this.orders);
       this.droppedRows = new DroppedRows(context, this.workerRows, this.workers);

@@ -3,6 +3,7 @@
  * `ReplicatedDatabase`. It loads much faster than the whole package, which matters because every agent starts several
  * threads.
  */
+export { keyEquals } from "./rows/key-sql.js";
 export { decodeKey } from "./rows/row-codec.js";
 export { parseSchema } from "./tables/schema.js";
 export { DeclaredSchema } from "./declared/declared-schema.js";

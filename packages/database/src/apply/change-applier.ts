@@ -14,6 +14,7 @@ import type { Digest } from "../log/digest.js";
 import type { GenerationFence } from "../log/generation-fence.js";
 import type { Quarantine } from "../log/quarantine.js";
 import { decodeBody } from "../rows/body-codec.js";
+import { decodeKey } from "../rows/row-codec.js";
 import type { Transactions } from "../sqlite/transactions.js";
 import type { RowMergerParts } from "./competing-rows.js";
 import { RowMerger } from "./row-merger.js";
@@ -51,6 +52,11 @@ interface Refusal {
   readonly isDeferred: boolean;
 }
 
+/** Readers that remember rows by their exact keys must learn that the old spelling is gone. */
+function removalOf({ table, appBefore }: ChangedRow, oldKey: Uint8Array): ChangedRow {
+  return { table, key: decodeKey(oldKey, oldKey.length), kind: "delete", appBefore, app: undefined };
+}
+
 export class ChangeApplier {
   readonly #parts: ChangeApplierParts;
   readonly #merger: RowMerger;
@@ -86,10 +92,20 @@ export class ChangeApplier {
 
   #updateMemory(written: readonly MergedRow[]): void {
     const { log, clock, digest } = this.#parts;
-    for (const { table, key, observed: timestamp, difference: hashDifference, growth: rowsAdded } of written) {
+    for (const {
+      table,
+      key,
+      observed: timestamp,
+      difference: hashDifference,
+      growth: rowsAdded,
+      respelled,
+    } of written) {
       log.noteGrowth(rowsAdded);
       clock.observe(timestamp);
       digest.add(table, key, hashDifference);
+      if (respelled === undefined) continue;
+      digest.add(table, respelled.key, -respelled.hash);
+      digest.add(table, key, respelled.hash);
     }
   }
 
@@ -104,7 +120,9 @@ export class ChangeApplier {
       if (merged === undefined) continue; // The row did not win against the stored one.
       written.push(merged);
       // A row is not visible to readers if the local schema lacks its table.
-      if (merged.visible !== undefined) effects.rows.push(merged.visible);
+      if (merged.visible === undefined) continue;
+      if (merged.respelled !== undefined) effects.rows.push(removalOf(merged.visible, merged.respelled.key));
+      effects.rows.push(merged.visible);
     }
     const keys = written.map(({ table, key }) => ({ table, key }));
     if (mode === "snapshot") log.appendPartialVersion(db, origin, change.version, keys);

@@ -12,7 +12,7 @@ import type { RowChange } from "../rows/body-codec.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
 import { type DecodedState, decodeState, NO_TABLE } from "../rows/state-codec.js";
 import type { Clock } from "../rows/row-clock.js";
-import type { StoredRow, TableRows } from "../rows/rows.js";
+import { otherSpellingOf, type StoredRow, type TableRows } from "../rows/rows.js";
 import { readTombstone, type Tombstone } from "../rows/tombstones.js";
 import type { UnknownRow, UnknownRows } from "../rows/unknown-rows.js";
 import type { DatabaseLimits } from "../sqlite/limits.js";
@@ -48,6 +48,8 @@ export interface IncomingRow {
 
 /** The local state of a row. All fields are undefined if the database has no record of the row. */
 export interface LocalRow {
+  /** The encoded key, if it is spelled differently here than in the incoming row. */
+  readonly otherSpelling: Uint8Array | undefined;
   /** Set if the row is in its table. */
   readonly stored: StoredRow | undefined;
   /** Set if the row is in `unknownRows`. */
@@ -87,14 +89,16 @@ function assertCanonicalKey(localTable: TableRows | undefined, key: readonly Sql
 }
 
 export function readLocal({ db, unknownRows }: RowMergerParts, { row, key, rows: localTable }: IncomingRow): LocalRow {
-  const { table, key: keyBytes } = row;
+  const { table } = row;
+  const otherSpelling = otherSpellingOf(db, table, localTable, { key, keyBytes: row.key });
+  const keyBytes = otherSpelling ?? row.key;
   const stored = localTable?.read(key, keyBytes);
   const unknown = stored === undefined ? unknownRows.read(db, table, keyBytes) : undefined;
   const liveRowTimestamp = stored?.clock ?? unknown?.clock;
-  if (liveRowTimestamp !== undefined) return { stored, unknown, tombstone: undefined };
+  if (liveRowTimestamp !== undefined) return { otherSpelling, stored, unknown, tombstone: undefined };
   // The row is absent, or has no timestamp because someone inserted it directly into the SQLite file. In both cases, an
   // earlier deletion may have left a tombstone.
-  return { stored, unknown, tombstone: readTombstone(db, table, keyBytes) };
+  return { otherSpelling, stored, unknown, tombstone: readTombstone(db, table, keyBytes) };
 }
 
 /** Returns the live row's timestamp, or else the tombstone's timestamp. */

@@ -6,9 +6,11 @@
  * 3. Record any conflict about which worker owns the row, as when two workers have both claimed it.
  * 4. Write the incoming state if it has won.
  */
-import type { Change, OwnershipConflict } from "@patina/base";
+import type { Change, OwnershipConflict, Stamp } from "@patina/base";
 import { resolve, type RowState } from "../owners/resolve.js";
 import type { RowChange } from "../rows/body-codec.js";
+import { compareStates, hasOtherSpellings } from "../rows/key-spellings.js";
+import { rowHash } from "../rows/row-codec.js";
 import {
   decodeIncoming,
   type IncomingRow,
@@ -40,10 +42,13 @@ export class RowMerger {
     if (incoming === undefined) return { merged: undefined, conflicts: [] }; // Its table was dropped.
     const { db, owners } = this.#parts;
     const local = readLocal(this.#parts, incoming);
-    const { incomingWins, conflict } = resolve(this.#localState(local, incoming), incomingState(incoming), owners.self);
-    const place = { table: row.table, key: incoming.key, keyBytes: row.key };
+    const localState = this.#localState(local, incoming);
+    const { incomingWins, conflict } = resolve(localState, incomingState(incoming), owners.self);
+    // The record is made under the local spelling, and moves with the row if the incoming state wins.
+    const place = { table: row.table, key: incoming.key, keyBytes: local.otherSpelling ?? row.key };
     const conflicts = conflict === undefined ? [] : owners.recordConflict(db, place, conflict);
-    return { merged: incomingWins ? this.#writer.write(incoming, local) : undefined, conflicts };
+    const wins = incomingWins || (localState !== undefined && winsTie(incoming, local, localState.stamp));
+    return { merged: wins ? this.#writer.write(incoming, local) : undefined, conflicts };
   }
 
   /** Converts the local row to the form that `resolve` compares. Undefined if no write of this key is recorded. */
@@ -56,7 +61,7 @@ export class RowMerger {
     const stamp = { epoch, hlc, origin: origins.originOf(writerIndex), version };
 
     // A side table records how the row changed hands, and who owned it if it has been deleted.
-    const ownership = owners.marks.read(db, incoming.row.table, incoming.row.key, epoch);
+    const ownership = owners.marks.read(db, incoming.row.table, local.otherSpelling ?? incoming.row.key, epoch);
     // If worker B took the row over from A, `cut` is the last write that B had seen. A later write by A is a conflict.
     const cut = ownership?.cut;
 
@@ -65,6 +70,15 @@ export class RowMerger {
     const owner = isDeleted ? ownership?.owner : ownerOfLiveRow(local, incoming.rows);
     return { stamp, owner, cut, isDeleted };
   }
+}
+
+/** Whether the incoming state wins although its timestamp is not greater. Only ambiguous keys can have such ties. */
+function winsTie({ row, key, rows, stamp, state }: IncomingRow, local: LocalRow, localStamp: Stamp): boolean {
+  if (rows?.table.hasCollatedKey !== true && !hasOtherSpellings(key, rows?.table)) return false;
+  const hash = state && rowHash(row.table, row.key, stamp, state);
+  const localHash = (local.stored ?? local.unknown)?.clock?.hash;
+  const ours = { stamp: localStamp, keyBytes: local.otherSpelling ?? row.key, hash: localHash };
+  return compareStates({ stamp, keyBytes: row.key, hash }, ours) > 0;
 }
 
 /** Reads the owner from the row's owner column. Without a local table, that column is unknown, and so is the owner. */

@@ -6,6 +6,7 @@
  */
 import type { ChangedRow, Hlc } from "@patina/base";
 import { rowHash } from "../rows/row-codec.js";
+import { respellSideData } from "../rows/side-spellings.js";
 import { type IncomingRow, localClock, type LocalRow, type RowMergerParts } from "./competing-rows.js";
 import { storeAsUnknownRow, storeInTable } from "./store-incoming-row.js";
 
@@ -23,6 +24,8 @@ export interface MergedRow {
   readonly growth: number;
   /** The change as readers of the table see it; undefined if the local schema lacks the table. */
   readonly visible: ChangedRow | undefined;
+  /** Set if the replaced row's key had another spelling, so that its hash is in another bucket of the checksum. */
+  readonly respelled: { readonly key: Uint8Array; readonly hash: bigint } | undefined;
 }
 
 export class WinnerWriter {
@@ -34,6 +37,11 @@ export class WinnerWriter {
 
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: writer, rows: localTable, state: encodedValues } = incoming;
+    const { otherSpelling } = local;
+    if (otherSpelling !== undefined) {
+      localTable?.respell(incoming.key);
+      respellSideData(this.#parts.db, row.table, otherSpelling, row.key);
+    }
 
     // A row can be owned by a host, and its `epoch` counts its changes of owner. Update the ownership records. They
     // need the old epoch, because a change of owner ends any recorded dispute about the row.
@@ -52,9 +60,12 @@ export class WinnerWriter {
 
     // The old row, if there was any, was either `stored` in its table or was an `unknown` row.
     const oldRow = local.stored ?? local.unknown;
-    const difference = newHash - (oldRow?.clock?.hash ?? 0n);
+    const oldHash = oldRow?.clock?.hash ?? 0n;
+    const respelled = otherSpelling && oldRow && { key: otherSpelling, hash: oldHash };
+    const difference = newHash - oldHash;
     const rowsBefore = oldRow === undefined ? 0 : 1;
     const rowsAfter = isDeletion ? 0 : 1;
-    return { table: row.table, key: row.key, observed: row.hlc, difference, growth: rowsAfter - rowsBefore, visible };
+    const growth = rowsAfter - rowsBefore;
+    return { table: row.table, key: row.key, observed: row.hlc, difference, growth, visible, respelled };
   }
 }

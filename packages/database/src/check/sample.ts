@@ -9,6 +9,7 @@ import { tablesErasedSince } from "../migration/eraser.js";
 import { parseSchema } from "../tables/schema.js";
 import type { TableSchema } from "../tables/table-schema.js";
 import { quoteName } from "../sql/tokens.js";
+import { keyEquals } from "../rows/key-sql.js";
 
 export interface Sample {
   /** How many of the sampled rows have the same version in both databases. */
@@ -50,7 +51,7 @@ function compareTable(restored: Database, live: Database, table: TableSchema, ro
   const select = `SELECT o.origin, _patina_version, _patina_hash, ${key.join(", ")} FROM ${quoteName(rowsTable(table.name))}
     JOIN _patina_origins o ON o.idx = _patina_origin`;
   const sample = restored.prepare(`${select} ORDER BY _patina_hash LIMIT ?`).raw().all(rowsMax) as SampledRow[];
-  const readLiveRow = live.prepare(`${select} WHERE ${key.map((column) => `${column} IS ?`).join(" AND ")}`).raw();
+  const readLiveRow = live.prepare(`${select} WHERE ${keyEquals(table.key)}`).raw();
   return sample.flatMap(([origin, version, hash, ...keyValues]) => {
     const liveRow = readLiveRow.get(...keyValues) as SampledRow | undefined;
     if (liveRow === undefined) return [];

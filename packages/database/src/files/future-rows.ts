@@ -7,7 +7,7 @@ import { type Hlc, originNode, type RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { Origins } from "../log/origins.js";
 import { eachRow } from "../rows/rows.js";
-import { readTombstone } from "../rows/tombstones.js";
+import { findTombstone } from "../rows/tombstones.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { tablesOf } from "../tables/hidden.js";
@@ -28,8 +28,8 @@ export function deletionsLostToFutureRows(db: Database, sound: Database, now: Hl
   const deletions: RowWrite[] = [];
   const userTables = tablesIn(db).filter(({ name, isHidden }) => !isHidden && !name.startsWith(RESERVED_PREFIX));
   for (const table of userTables) {
-    for (const { key, keyBytes, clock } of rowsFromFuture(db, table, now)) {
-      const tombstone = readTombstone(sound, table.name, keyBytes);
+    for (const { key, clock } of rowsFromFuture(db, table, now)) {
+      const tombstone = findTombstone(sound, table, key);
       if (tombstone === undefined) continue; // The row was not deleted.
       // A row's epoch rises when its owner changes. The higher epoch always wins, so the wrong clock played no part.
       if (tombstone.epoch !== clock.epoch) continue;

@@ -17,6 +17,7 @@ import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { quoteName } from "../sql/tokens.js";
 import { readMeta, writeMeta } from "../tables/layout.js";
 import { rowsFromFuture, tablesIn } from "./future-rows.js";
+import { keyEquals } from "../rows/key-sql.js";
 
 /** The internal tables with an `hlc` (timestamp) column, and the keys in `_patina_meta` that hold a timestamp. */
 const STAMPED_TABLES = ["origins", "tombstones", "quarantine", "app_high", "aside", "marks"];
@@ -77,7 +78,7 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
     return newHash;
   };
   for (const table of tablesIn(db)) {
-    const keyCondition = table.key.map((name) => `${quoteName(name)} = ?`).join(" AND ");
+    const keyCondition = keyEquals(table.key);
     const update = db.prepare(`UPDATE ${quoteName(table.rowsTable)} SET _patina_hash = ? WHERE ${keyCondition}`);
     // Collect all updates first, because the connection cannot write while it iterates over rows.
     const updates: unknown[][] = [];

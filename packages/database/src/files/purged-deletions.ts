@@ -18,6 +18,8 @@ import { RESERVED_PREFIX } from "../sql/reserved.js";
 import type { Table } from "../tables/layout.js";
 import { extractorOf } from "./read-only-extractor.js";
 import { type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.js";
+import { keyEquals } from "../rows/key-sql.js";
+import { sideSpelling } from "../rows/side-spellings.js";
 
 /** `db` is the current database. `restored` is the path of the database that replaces it. */
 export function* purgedDeletions(db: Database, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {
@@ -39,7 +41,7 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
     for (const [storedOrigin, storedVersion, epoch, ...key] of candidates) {
       const origin = String(storedOrigin);
       const version = Number(storedVersion);
-      const keyBytes = encodeKey(key);
+      const keyBytes = sideSpelling(db, name, table, key)?.keyBytes ?? encodeKey(key);
       // The row's absence proves nothing if its version never arrived, or could not be applied (is quarantined).
       const wasAppliedHere = holds(origins.holding(origin), version) && !quarantine.versions(origin).has(version);
       if (!wasAppliedHere) continue;
@@ -65,10 +67,11 @@ function isComparable(db: Database, { name, rowsTable, key, isHidden }: Table): 
  */
 function rowsOnlyInRestored(db: Database, table: Table, horizon: bigint): Iterable<SqlValue[]> {
   const rows = quoteName(table.rowsTable);
-  const keyOf = (alias: string): string => table.key.map((it) => `${alias}.${quoteName(it)}`).join();
+  const oldColumn = (name: string): string => `old.${quoteName(name)}`;
+  const isSameKey = keyEquals(table.key, { alias: "now", valueFor: oldColumn });
   // In this query, `old` is the row as of the checkpoint, and `now` is the row in the database that is being replaced.
-  const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
+  const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${table.key.map(oldColumn).join()} FROM restored.${rows} AS old
         JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
-        WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE (${keyOf("now")}) = (${keyOf("old")}))`;
+        WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE ${isSameKey})`;
   return db.prepare(sql).raw().safeIntegers(true).iterate(horizon) as Iterable<SqlValue[]>;
 }

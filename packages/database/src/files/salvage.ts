@@ -15,7 +15,7 @@ import { Database, type PreparedStatement } from "@patina/sqlite";
 import { moveDurably } from "@patina/system";
 import { Origins } from "../log/origins.js";
 import { decodeKey } from "../rows/row-codec.js";
-import { readTombstone } from "../rows/tombstones.js";
+import { findTombstone } from "../rows/tombstones.js";
 import { quoteName } from "../sql/tokens.js";
 import { rowsTable, type Table } from "../tables/layout.js";
 import { defaultDatabaseLimits } from "../sqlite/limits.js";
@@ -23,6 +23,7 @@ import { purgedDeletions } from "./purged-deletions.js";
 import { extractorOf } from "./read-only-extractor.js";
 import { readableChanges } from "./readable-changes.js";
 import { type IsLost, linesOf, type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.js";
+import { keyEquals } from "../rows/key-sql.js";
 
 export type { SalvagedRow };
 
@@ -105,16 +106,15 @@ function missingRowTest(db: Database): IsLost {
   const prepare = ({ rowsTable: name, key }: Table): PreparedStatement | undefined => {
     const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(name);
     if (!key.every((column) => columns.includes(column))) return undefined;
-    const conditions = [...key.map(quoteName), "_patina_hlc"].map((column) => `${column} = ?`);
-    return db.prepare(`SELECT 1 FROM ${quoteName(name)} WHERE ${conditions.join(" AND ")}`);
+    return db.prepare(`SELECT 1 FROM ${quoteName(name)} WHERE ${keyEquals(key)} AND _patina_hlc = ?`);
   };
   return (table, { key, hlc, state }) => {
     const isDeletion = state === undefined;
-    if (isDeletion) return readTombstone(db, table.name, key)?.hlc !== hlc;
+    const keyValues = decodeKey(key, defaultDatabaseLimits.rowBytesMax);
+    if (isDeletion) return findTombstone(db, table, keyValues)?.hlc !== hlc;
     if (!lookups.has(table)) lookups.set(table, prepare(table));
     const findByKeyAndTimestamp = lookups.get(table);
     if (findByKeyAndTimestamp === undefined) return true;
-    const keyValues = decodeKey(key, defaultDatabaseLimits.rowBytesMax);
     return findByKeyAndTimestamp.get(...keyValues, hlc) === undefined;
   };
 }
@@ -126,7 +126,7 @@ function sameValuesTest(db: Database): (row: SalvagedRow) => boolean {
   const prepare = (table: string, names: readonly string[]): PreparedStatement | undefined => {
     const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(rowsTable(table));
     if (!names.every((name) => columns.includes(name))) return undefined;
-    const conditions = names.map((name) => `${quoteName(name)} IS ?`);
+    const conditions = names.map((name) => `${quoteName(name)} IS ? COLLATE BINARY`);
     return db.prepare(`SELECT 1 FROM ${quoteName(rowsTable(table))} WHERE ${conditions.join(" AND ")}`);
   };
   return ({ table, values, deleted }) => {

@@ -10,10 +10,10 @@
  *
  * Rowids would be smaller than keys, but a table WITHOUT ROWID has none, and SQLite may reuse a rowid.
  */
-import type { Database, PreparedStatement } from "@patina/sqlite";
+import type { Database } from "@patina/sqlite";
 import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
 import type { Origins } from "./origins.js";
-import { writeEntries } from "./log-entries.js";
+import { logPartialVersion, writeEntries } from "./log-entries.js";
 import { LogSweep } from "./log-sweep.js";
 
 /** A sweep starts when the dead keys may exceed this share of the live keys, plus `DEAD_MIN`. */
@@ -22,13 +22,10 @@ const DEAD_MIN = 2000;
 
 /** The entries of one version are numbered, and are called its parts. */
 const FIRST_PART = 0;
-/** Part numbers from here upwards are for rows that arrive without the rest of their version. */
-const FIRST_EXTRA_PART = 1 << 20;
 
 export class ChangeLog {
   readonly #db: Database;
   readonly #sweep: LogSweep;
-  readonly #lastPart: PreparedStatement;
   /** The number of keys in the log, both live and dead. */
   #keyCount: number;
   /**
@@ -40,9 +37,6 @@ export class ChangeLog {
   constructor(db: Database, reader: LogReader, origins: Origins) {
     this.#db = db;
     this.#sweep = new LogSweep(db, reader, origins);
-    this.#lastPart = db
-      .prepare("SELECT coalesce(max(part), -1) FROM _patina_log WHERE origin = ? AND version = ?")
-      .pluck();
     this.#keyCount = Number(db.prepare("SELECT coalesce(sum(count), 0) FROM _patina_log").pluck().get());
     // Only a sweep can count the live keys. Until then, assume that the log has its full share of dead keys.
     this.#liveKeyCount = this.#keyCount / (1 + DEAD_SHARE);
@@ -50,22 +44,14 @@ export class ChangeLog {
 
   /** Logs which rows a version wrote. Call it inside the transaction that wrote them. */
   append(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
-    this.#appendFrom(FIRST_PART, db, origin, version, keys);
-  }
-
-  /**
-   * Logs only some rows of a version, as a peer's snapshot delivers them. They get high part numbers, because the
-   * complete version may still arrive, and its entries must not replace these.
-   */
-  appendPartialVersion(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
-    if (keys.length === 0) return;
-    const part = Math.max(FIRST_EXTRA_PART, Number(this.#lastPart.get(origin, version)) + 1);
-    this.#appendFrom(part, db, origin, version, keys);
-  }
-
-  #appendFrom(first: number, db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
-    writeEntries(db, origin, version, first, keys);
+    writeEntries(db, origin, version, FIRST_PART, keys);
     this.#keyCount += keys.length; // After a rollback this counts too many keys, which only starts a sweep earlier.
+  }
+
+  /** Logs only some rows of a version, as a peer's snapshot delivers them. */
+  appendPartialVersion(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
+    logPartialVersion(db, origin, version, keys);
+    this.#keyCount += keys.length;
   }
 
   /**

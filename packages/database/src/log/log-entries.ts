@@ -13,6 +13,13 @@ import type { LoggedKey } from "./log-reader.js";
 /** The approximate size limit of an entry. In a table WITHOUT ROWID, a longer entry would need an overflow page. */
 const ENTRY_BYTES_MAX = 400;
 
+/** Part numbers from here upwards are for rows that arrive without the rest of their version. */
+const FIRST_EXTRA_PART = 1 << 20;
+
+const LAST_PART = new SharedStatement(
+  "SELECT coalesce(max(part), -1) FROM _patina_log WHERE origin = ? AND version = ?",
+  (statement) => statement.pluck(),
+);
 const APPEND = new SharedStatement("INSERT OR REPLACE INTO _patina_log VALUES (?, ?, ?, ?, ?)");
 const writer = new ByteWriter(4096);
 
@@ -30,6 +37,13 @@ export function writeEntries(
     writeEntry(db, origin, version, part, keys.slice(start, end));
     start = end;
   }
+}
+
+/** These entries get high numbers, because the complete version may still arrive, and must not replace them. */
+export function logPartialVersion(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
+  if (keys.length === 0) return;
+  const part = Math.max(FIRST_EXTRA_PART, Number(LAST_PART.on(db).get(origin, version)) + 1);
+  writeEntries(db, origin, version, part, keys);
 }
 
 /** The end of the entry that begins at key `start`. It has at least one key; each costs 1 byte for its length. */

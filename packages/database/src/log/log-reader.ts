@@ -12,6 +12,7 @@ import type { UnknownRows } from "../rows/unknown-rows.js";
 import type { OwnershipMarks } from "../rows/ownership-marks.js";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
 import type { RowChange } from "../rows/body-codec.js";
+import { hasOtherSpellings } from "../rows/key-spellings.js";
 import { decodeKey } from "../rows/row-codec.js";
 import { encodeState } from "../rows/state-codec.js";
 import type { Clock } from "../rows/row-clock.js";
@@ -84,11 +85,15 @@ export class LogReader {
     const rows = this.#rows.get(table);
     const keyValues = decodeKey(key, key.length);
     // A key with a different number of columns belongs to another definition of the table.
-    const row = rows?.table.key.length === keyValues.length ? rows.read(keyValues, key) : undefined;
+    const fits = rows?.table.key.length === keyValues.length;
+    // The row's hash covers the spelling that the table has, which need not be the logged one.
+    const isAmbiguous = fits && hasOtherSpellings(keyValues, rows.table);
+    const storedKey = isAmbiguous ? (rows.spellingInTable(keyValues)?.keyBytes ?? key) : key;
+    const row = fits ? rows.read(keyValues, storedKey) : undefined;
     if (rows !== undefined && row?.clock !== undefined) {
       if (!isOfVersion(row.clock)) return undefined;
       const { epoch, hlc } = row.clock;
-      return { table, key, epoch, hlc, state: encodeState(rows.table, row.values, row.unknownColumns) };
+      return { table, key: storedKey, epoch, hlc, state: encodeState(rows.table, row.values, row.unknownColumns) };
     }
     const unknownRow = this.#unknownRows.read(this.#db, table, key);
     if (unknownRow !== undefined && isOfVersion(unknownRow.clock)) {

@@ -16,6 +16,7 @@ import type { TableRows, UnknownData } from "../rows/rows.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
 import { type Cursor, CURSOR_BYTES_MAX, PHASE } from "./snapshot-cursor.js";
+import { keyOrder, keyRange } from "../rows/key-sql.js";
 
 export interface SnapshotRowsParts {
   readonly db: Database;
@@ -61,9 +62,9 @@ export class SnapshotRows {
     const key = table.key.map(quoteName).join(", ");
     const columns = [key, ...table.values.map(({ column }) => quoteName(column)), ...CLOCK_COLUMNS].join(", ");
     const isAtStart = after.length === 0;
-    const where = isAtStart ? "" : `WHERE (${key}) > (${table.key.map(() => "?").join(", ")})`;
+    const where = isAtStart ? "" : `WHERE ${keyRange(table.key, ">")}`;
     const params = isAtStart ? [] : decodeKey(after, CURSOR_BYTES_MAX);
-    const sql = `SELECT ${columns} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key}`;
+    const sql = `SELECT ${columns} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${keyOrder(table.key)}`;
     for (const cells of this.#iterate(sql, params)) {
       const keyBytes = encodeKey(cells.slice(0, table.key.length));
       const valuesThenClock = cells.slice(table.key.length);

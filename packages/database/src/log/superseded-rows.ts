@@ -11,7 +11,7 @@ import type { UnknownRows } from "../rows/unknown-rows.js";
 import { decodeBody, encodeBody, type RowChange } from "../rows/body-codec.js";
 import { decodeKey } from "../rows/row-codec.js";
 import type { Clock } from "../rows/row-clock.js";
-import type { TableRows } from "../rows/rows.js";
+import { otherSpellingOf, type TableRows } from "../rows/rows.js";
 import { readTombstone } from "../rows/tombstones.js";
 
 export interface SupersededRowsParts {
@@ -54,13 +54,14 @@ export class SupersededRows {
   }
 
   /** Returns the local timestamp for a key, from its table, from the rows of unknown tables, or from its tombstone. */
-  #clockOf(table: string, keyBytes: Uint8Array): Clock | undefined {
+  #clockOf(table: string, sentKey: Uint8Array): Clock | undefined {
     const { db, rows: tables, unknownRows } = this.#parts;
-    const rows = tables.get(table);
-    const key = unlessMalformed(() => decodeKey(keyBytes, keyBytes.length));
+    const key = unlessMalformed(() => decodeKey(sentKey, sentKey.length));
     if (key === undefined) return undefined;
     // A key with a different number of columns belongs to another definition of the table.
-    const row = rows?.table.key.length === key.length ? rows.read(key, keyBytes) : undefined;
+    const rows = tables.get(table)?.table.key.length === key.length ? tables.get(table) : undefined;
+    const keyBytes = otherSpellingOf(db, table, rows, { key, keyBytes: sentKey }) ?? sentKey;
+    const row = rows?.read(key, keyBytes);
     return row?.clock ?? unknownRows.read(db, table, keyBytes)?.clock ?? readTombstone(db, table, keyBytes);
   }
 }

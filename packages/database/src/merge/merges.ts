@@ -24,6 +24,7 @@ import { storedHashesAddUp } from "../check/scrub.js";
 import type { DatabaseContext } from "../engine.js";
 import type { TombstoneCollector } from "../log/tombstone-collector.js";
 import { decodeBody } from "../rows/body-codec.js";
+import { keyIdentity } from "../rows/key-spellings.js";
 import { ReceivedRows } from "./received-rows.js";
 import { RowSweep } from "./row-sweep.js";
 
@@ -67,7 +68,7 @@ export class Merges {
     for (const { origin, version, body, hlc } of changes) {
       try {
         for (const { table, key } of decodeBody(body, hlc, this.#context.limits.transactionRowsMax))
-          this.#rowsSentByPeer.add(table, key, origin, version);
+          this.#rowsSentByPeer.add(table, keyIdentity(key), origin, version);
       } catch (thrown) {
         if (!(thrown instanceof MalformedError)) throw thrown;
         this.#undecodableVersions.add(`${origin}:${version}`);
@@ -96,8 +97,10 @@ export class Merges {
       if (hlc > horizon) return false;
       const didPeerHaveRow = versions.get(origin)?.has(version) === true;
       if (!didPeerHaveRow) return false;
+      // The peer may have the same write under another spelling of the key.
       const mayHaveBeenSent =
-        this.#rowsSentByPeer.has(table, key, origin, version) || this.#undecodableVersions.has(`${origin}:${version}`);
+        this.#rowsSentByPeer.has(table, keyIdentity(key), origin, version) ||
+        this.#undecodableVersions.has(`${origin}:${version}`);
       return !mayHaveBeenSent;
     });
     this.#onRemoved(rows);

@@ -11,6 +11,7 @@ import { decodeKey, encodeKey } from "../rows/row-codec.js";
 import { clockOf, type HashedClock } from "../rows/row-clock.js";
 import { quoteName } from "../sql/tokens.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
+import { keyOrder, keyRange } from "../rows/key-sql.js";
 
 export interface LiveRow {
   readonly table: string;
@@ -40,7 +41,7 @@ function schemaTable({ name, rowsTable, key }: Table): Source {
   return {
     isInSchema: true,
     sqlName: quoteName(rowsTable),
-    keyColumns: key.map(quoteName),
+    keyColumns: key,
     clockColumns: CLOCK_COLUMNS.join(),
     toRow: (cells, clock) => ({ table: name, key: encodeKey(cells.slice(0, key.length)), clock }),
   };
@@ -95,9 +96,9 @@ export class RowSweep {
 
   /** Runs a query such as `SELECT id, clock… FROM t WHERE (id) > (?) ORDER BY id LIMIT 500`. */
   #readBatch({ sqlName, keyColumns, clockColumns }: Source, rowsMax: number): SqlValue[][] {
-    const key = keyColumns.join();
-    const where = this.#lastKey.length === 0 ? "" : `WHERE (${key}) > (${keyColumns.map(() => "?").join()})`;
-    const sql = `SELECT ${key}, ${clockColumns} FROM ${sqlName} ${where} ORDER BY ${key} LIMIT ${rowsMax}`;
+    const key = keyColumns.map(quoteName).join();
+    const where = this.#lastKey.length === 0 ? "" : `WHERE ${keyRange(keyColumns, ">")}`;
+    const sql = `SELECT ${key}, ${clockColumns} FROM ${sqlName} ${where} ORDER BY ${keyOrder(keyColumns)} LIMIT ${rowsMax}`;
     const statement = this.#context.plain.prepare(sql).raw().safeIntegers(true);
     return statement.all(...this.#lastKey) as SqlValue[][];
   }

@@ -3,6 +3,7 @@ import type { SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { quoteName } from "../sql/tokens.js";
 import type { Table, ValueColumn } from "../tables/layout.js";
+import { keyEquals } from "../rows/key-sql.js";
 
 /** The statements that read and write one column by key. They are prepared once, since every row may need them. */
 export interface ColumnStatements {
@@ -16,7 +17,7 @@ export function prepareColumnStatements(
   table: Table,
   { column, defaultValue }: ValueColumn,
 ): ColumnStatements {
-  const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
+  const where = keyEquals(table.key);
   const rows = quoteName(table.rowsTable);
   return {
     defaultValue,

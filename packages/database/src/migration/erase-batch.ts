@@ -17,6 +17,7 @@ import type { TableRows, UnknownData } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
 import { HLC_COLUMN } from "../tables/layout.js";
 import type { Drop } from "../tables/schema-history.js";
+import { keyOrder, keyRange } from "../rows/key-sql.js";
 
 export interface EraserParts {
   readonly db: Database;
@@ -80,10 +81,9 @@ export class BatchEraser {
   #nextKeys({ table }: TableRows, before: Hlc, { after: lastKey, rowsMax }: Batch): Uint8Array[] {
     const key = table.key.map(quoteName).join(", ");
     const after = lastKey && decodeKey(lastKey, lastKey.length);
-    const placeholders = table.key.map(() => "?").join(", ");
-    const afterLastKey = after === undefined ? "" : `AND (${key}) > (${placeholders})`;
+    const afterLastKey = after === undefined ? "" : `AND ${keyRange(table.key, ">")}`;
     const where = `WHERE ${HLC_COLUMN} < ? ${afterLastKey}`;
-    const sql = `SELECT ${key} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key} LIMIT ?`;
+    const sql = `SELECT ${key} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${keyOrder(table.key)} LIMIT ?`;
     const keys = this.#parts.db.prepare(sql).raw().safeIntegers(true);
     return (keys.all(before, ...(after ?? []), rowsMax) as SqlValue[][]).map(encodeKey);
   }

@@ -23,6 +23,16 @@ import { migrateTable } from "./migrate-table.js";
 
 /** The key in `_patina_meta` for a fingerprint of the drops that the last migration knew of. */
 const MIGRATED_DROPS = "past";
+/**
+ * Begins every fingerprint since release 0.8.0. An earlier release finds that its own fingerprint differs, and replaces
+ * the entry. Unlike an entry of its own, the prefix therefore does not survive a downgrade.
+ */
+const FINGERPRINT_PREFIX = "keys;";
+
+/** Whether the file has a schema, and was last opened by a release up to 0.7.0. */
+export function wasMigratedByEarlierRelease(db: Database): boolean {
+  return readMeta(db, "schema") !== undefined && readMeta(db, MIGRATED_DROPS)?.startsWith(FINGERPRINT_PREFIX) !== true;
+}
 
 /**
  * Creates any missing system tables, and then adopts the schema in one transaction: either wholly or not at all. The
@@ -33,9 +43,10 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
   for (const table of missingSystemTables) createTable(db, table);
   const storedSql = readMeta(db, "schema");
   const drops = readDrops(db);
-  const dropsFingerprint = drops.names
+  const dropList = drops.names
     .map(({ name, before: droppedAt, shownFrom: addedAgainAt }) => `${name}@${droppedAt}@${addedAgainAt}`)
     .join(",");
+  const dropsFingerprint = FINGERPRINT_PREFIX + dropList;
   const isUnchanged = (): boolean => storedSql === schema.sql && dropsFingerprint === readMeta(db, MIGRATED_DROPS);
   // A new system table needs a migration even if the schema is unchanged. A member with a later release may already
   // have sent rows for that table, and only a migration moves those rows in from the side tables.

@@ -8,7 +8,8 @@ import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { type ColumnStatements, prepareColumnStatements } from "./column-statements.js";
 import type { DroppedNames } from "../rows/dropped-names.js";
-import { decodeKey } from "../rows/row-codec.js";
+import { isSameSpelling } from "../rows/key-spellings.js";
+import { decodeKey, encodeKey } from "../rows/row-codec.js";
 import { decodeState } from "../rows/state-codec.js";
 import type { TableRows, UnknownData } from "../rows/rows.js";
 import type { UnknownColumn, UnknownColumns } from "../rows/unknown-columns.js";
@@ -36,6 +37,8 @@ function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dro
   for (const { key, row } of unknownRows.rows(db, table.name)) {
     const keyValues = decodeKey(key, key.length);
     if (keyValues.length !== table.key.length) continue; // The row belongs to a table of this name with another key.
+    // The table would convert the key, which the row's hash covers.
+    if (!isSameSpelling(encodeKey(rows.storedKey(keyValues)), key)) continue;
     if (dropped.isRowDropped(table.name, row.clock.hlc)) continue; // The row will be erased.
     db.exec("SAVEPOINT take_in");
     try {

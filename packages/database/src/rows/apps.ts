@@ -11,6 +11,7 @@ import { quoteName } from "../sql/tokens.js";
 import { encodeKey } from "./row-codec.js";
 import type { TableRows } from "./rows.js";
 import { type QuarantineContext, quarantineReasons } from "./app-quarantine.js";
+import { keyEquals } from "./key-sql.js";
 
 /** The parts of the database that `Apps` reads. `engine` must not be cached, because a schema change replaces it. */
 interface TablesContext extends QuarantineContext {
@@ -94,12 +95,11 @@ export class Apps {
   /** Returns when a row was last written or deleted, or undefined if there is neither a row nor a tombstone. */
   rowTimestamp(table: string, key: readonly SqlValue[]): Hlc | undefined {
     const { rowsTable = table } = this.#context.engine.tables.get(table) ?? {};
-    const where = this.keyColumns(table)
-      .map((column) => `${quoteName(column)} = ?`)
-      .join(" AND ");
+    const where = keyEquals(this.keyColumns(table));
+    const keyBytes = this.#context.engine.rows.get(table)?.locate(key).keyBytes ?? encodeKey(key);
     const sql = `SELECT _patina_hlc FROM ${quoteName(rowsTable)} WHERE ${where}
       UNION ALL SELECT hlc FROM _patina_tombstones WHERE tbl = ? AND key = ?`;
-    const [row] = this.#read(sql, [...key, table, encodeKey(key)]) as [hlc: bigint | null][];
+    const [row] = this.#read(sql, [...key, table, keyBytes]) as [hlc: bigint | null][];
     return row?.[0] ?? undefined;
   }
 

@@ -24,6 +24,9 @@ import { KeyProbe } from "./key-probe.js";
 import { RoleColumns } from "./role-columns.js";
 import { type Clock, clockOf, type HashedClock } from "./row-clock.js";
 import { TableStatements } from "./table-statements.js";
+import { hasOtherSpellings, isSameSpelling, spelled, type SpelledKey } from "./key-spellings.js";
+import { keyOrder } from "./key-sql.js";
+import { sideSpelling } from "./side-spellings.js";
 
 export interface StoredRow {
   /** One value for each non-key column, in the table's order. The array may continue with the clock columns. */
@@ -71,6 +74,27 @@ export class TableRows extends RoleColumns {
     return this.#keyProbe.stored(key);
   }
 
+  /** Returns the spelling under which the key has a row, an unknown row or a tombstone, or else the key as it is. */
+  locate(key: readonly SqlValue[]): SpelledKey {
+    if (!hasOtherSpellings(key, this.table)) return spelled(key);
+    return this.spellingInTable(key) ?? this.spellingInSideTables(key) ?? spelled(key);
+  }
+
+  spellingInTable(key: readonly SqlValue[]): SpelledKey | undefined {
+    const stored = this.#sql.readKey.on(this.#db).get(...key) as SqlValue[] | undefined;
+    return stored && spelled(stored);
+  }
+
+  spellingInSideTables(key: readonly SqlValue[]): SpelledKey | undefined {
+    return sideSpelling(this.#db, this.table.name, this.table, key);
+  }
+
+  /** Gives the key's row, if the table has one, this spelling. Its hash and the side tables are left to the caller. */
+  respell(key: readonly SqlValue[]): void {
+    this.#sql.respell.on(this.#db).run(...key, ...key);
+  }
+
+  /** Finds the row under any spelling of the key, but its unknown columns only under `keyBytes`. */
   read(key: readonly SqlValue[], keyBytes: Uint8Array): StoredRow | undefined {
     const row = this.#sql.read.on(this.#db).get(...key) as SqlValue[] | undefined;
     if (row === undefined) return undefined;
@@ -198,6 +222,21 @@ export class TableRows extends RoleColumns {
   }
 }
 
+/**
+ * Returns the encoded key under which the database has a state of this key, if that is another spelling. `rows` is
+ * undefined if the schema has no table for the key.
+ */
+export function otherSpellingOf(
+  db: Database,
+  table: string,
+  rows: TableRows | undefined,
+  { key, keyBytes }: SpelledKey,
+): Uint8Array | undefined {
+  if (!hasOtherSpellings(key, rows?.table)) return undefined;
+  const stored = rows === undefined ? sideSpelling(db, table, undefined, key) : rows.locate(key);
+  return stored === undefined || isSameSpelling(stored.keyBytes, keyBytes) ? undefined : stored.keyBytes;
+}
+
 /** Returns the indexes of the columns that differ between two states of a row. */
 export function changedColumns(before: readonly SqlValue[], after: readonly SqlValue[]): number[] {
   const changed: number[] = [];
@@ -214,7 +253,7 @@ export function* eachRow(
   const keyColumns = table.key.map(quoteName);
   // The key comes first, so SQLite reads it from the index before it reads the row. That exposes a damaged index entry.
   const columns = [...keyColumns, ...table.values.map(({ column }) => quoteName(column)), ...CLOCK_COLUMNS];
-  const order = keyColumns.join(", ");
+  const order = keyOrder(table.key);
   const sql = `SELECT ${columns.join(", ")} FROM ${quoteName(table.rowsTable)} ORDER BY ${order}`;
   for (const row of db.prepare(sql).raw().safeIntegers(true).iterate() as Iterable<SqlValue[]>) {
     const key = row.slice(0, keyColumns.length);

@@ -9,6 +9,7 @@ import type { Database, PreparedStatement } from "@patina/sqlite";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import { quoteName } from "../sql/tokens.js";
+import { keyEquals } from "./key-sql.js";
 
 /** UPDATE statements are cached by the columns that they set. Clients typically use only a few combinations. */
 const UPDATES_CACHED_MAX = 64;
@@ -24,6 +25,10 @@ export class TableStatements {
   readonly stamp: SharedStatement;
   /** Takes the key. */
   readonly delete: SharedStatement;
+  /** Takes the key in any spelling, and returns it as it is stored. */
+  readonly readKey: SharedStatement;
+  /** Takes the key's new spelling, and then the key. */
+  readonly respell: SharedStatement;
   readonly #db: Database;
   readonly #table: Table;
   /** The cached UPDATE statements, keyed by the columns that they set, oldest first. */
@@ -35,7 +40,7 @@ export class TableStatements {
     const rows = quoteName(table.rowsTable);
     const values = table.values.map(({ column }) => quoteName(column));
     const key = table.key.map(quoteName);
-    const where = key.map((name) => `${name} = ?`).join(" AND ");
+    const where = keyEquals(table.key);
     const allColumns = [...key, ...values, ...CLOCK_COLUMNS];
     const updates = [...values, ...CLOCK_COLUMNS].map((name) => `${name} = excluded.${name}`).join(", ");
     const raw = (statement: PreparedStatement): PreparedStatement => statement.raw().safeIntegers(true);
@@ -56,6 +61,10 @@ export class TableStatements {
       `UPDATE ${rows} SET ${CLOCK_COLUMNS.map((name) => `${name} = ?`).join(", ")} WHERE ${where}`,
     );
     this.delete = new SharedStatement(`DELETE FROM ${rows} WHERE ${where}`);
+    this.readKey = new SharedStatement(`SELECT ${key.join(", ")} FROM ${rows} WHERE ${where}`, raw);
+    this.respell = new SharedStatement(
+      `UPDATE ${rows} SET ${key.map((name) => `${name} = ?`).join(", ")} WHERE ${where}`,
+    );
   }
 
   /** The UPDATE of the value columns at these positions. It takes their new values, the clock and the key. */
@@ -67,7 +76,7 @@ export class TableStatements {
     const columns = changed.map((column) => quoteName(must(values[column], "a column").column)).concat(CLOCK_COLUMNS);
     const statement = this.#db.prepare(
       `UPDATE ${quoteName(rowsTable)} SET ${columns.map((name) => `${name} = ?`).join(", ")}
-       WHERE ${key.map((name) => `${quoteName(name)} = ?`).join(" AND ")}`,
+       WHERE ${keyEquals(key)}`,
     );
     const [oldest] = this.#updates.keys();
     if (this.#updates.size >= UPDATES_CACHED_MAX && oldest !== undefined) this.#updates.delete(oldest);

@@ -3,10 +3,13 @@
  * arrives later cannot bring the row back. Tombstones have a table of their own, so users' queries and indexes never
  * see them.
  */
-import type { Hlc } from "@patina/base";
+import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Clock } from "./row-clock.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
+import type { Table } from "../tables/layout.js";
+import { encodeKey } from "./row-codec.js";
+import { sideSpelling } from "./side-spellings.js";
 
 export interface Tombstone extends Clock {
   /** The app of the deleted row. */
@@ -32,6 +35,11 @@ export function readTombstone(db: Database, table: string, key: Uint8Array): Tom
   if (row === undefined) return undefined;
   const { epoch, hlc, origin, version, app } = row;
   return { epoch: Number(epoch), hlc, origin: Number(origin), version: Number(version), app: app ?? undefined };
+}
+
+/** Like `readTombstone`, but for any spelling of the key. */
+export function findTombstone(db: Database, table: Table, key: readonly SqlValue[]): Tombstone | undefined {
+  return readTombstone(db, table.name, sideSpelling(db, table.name, table, key)?.keyBytes ?? encodeKey(key));
 }
 
 export function putTombstone(

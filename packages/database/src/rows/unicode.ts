@@ -7,6 +7,7 @@ import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
+import { keyEquals } from "./key-sql.js";
 
 const REPLACEMENT = "\ufffd";
 
@@ -37,7 +38,7 @@ export function assertStoredText(
     const value = values[i];
     // Almost every value returns here, so the extra query below is rare.
     if (typeof value !== "string" || !value.includes(REPLACEMENT)) return;
-    const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
+    const where = keyEquals(table.key);
     const sql = `SELECT CAST(${quoteName(column)} AS BLOB) FROM ${quoteName(table.rowsTable)} WHERE ${where}`;
     const bytes = must(
       db

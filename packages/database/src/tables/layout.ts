@@ -148,6 +148,8 @@ export interface Table {
   readonly isRowidKey: boolean;
   /** In key order. */
   readonly keyAffinities: readonly Affinity[];
+  /** A key column names a collation, under which keys may be equal that the primary key keeps apart. */
+  readonly hasCollatedKey: boolean;
   /** The columns whose values are replicated: all but the key and generated columns, sorted by name. */
   readonly values: readonly ValueColumn[];
   /** The columns of an INSERT without a column list, in the user's order. */
@@ -184,6 +186,7 @@ export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Ta
       const column = schema.columns.find((it) => it.name === name);
       return must(column, "a key column").affinity;
     }),
+    hasCollatedKey: schema.columns.some(({ isKey, definition }) => isKey && /\bCOLLATE\b/i.test(definition)),
     values: values.map(({ name, affinity, defaultValue }) => {
       const isHidden = hiddenColumns.some((column) => column.name === name);
       const column = isHidden ? hiddenName(name) : name;

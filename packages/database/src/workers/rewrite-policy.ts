@@ -45,12 +45,13 @@ export class RewritePolicy {
   }
 
   /** Decides about one saved row. `automaticRemovals` say when hosts were removed, and which rows were deleted. */
-  decide(saved: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
-    const tableRows = this.#context.engine.rows.get(saved.table);
-    const key = decodeKey(saved.key, saved.key.length); // The second argument is only a size limit.
+  decide(copy: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
+    const tableRows = this.#context.engine.rows.get(copy.table);
+    const key = decodeKey(copy.key, copy.key.length); // The second argument is only a size limit.
     // The row cannot be rewritten if its table is gone, or now has a different primary key.
     if (tableRows?.table.key.length !== key.length) return "forget";
 
+    const saved = { ...copy, key: tableRows.locate(key).keyBytes };
     const tombstone = tableRows.tombstone(saved.key);
     const lost = { tableRows, saved, tombstone, isFromThisHost: this.#wasWrittenByThisHost(saved) };
     const currentRow = tableRows.read(key, saved.key);

@@ -11,7 +11,8 @@ import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { ownerName } from "../rows/role-columns.js";
 import { clockOf, type HashedClock } from "../rows/row-clock.js";
-import { encodeKey, rowId } from "../rows/row-codec.js";
+import { allowsSpellings, keyId } from "../rows/key-spellings.js";
+import { encodeKey } from "../rows/row-codec.js";
 import { assertKeyText } from "../rows/unicode.js";
 import { quoteName } from "../sql/tokens.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
@@ -57,6 +58,7 @@ const NO_KEY = -1n;
  */
 export interface TouchedRow {
   readonly table: Table;
+  /** The key as the first event spelled it. If the row existed before the transaction, that is its old spelling. */
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
   /** The clock of the row that was deleted or moved away from this key; undefined if there was none. */
@@ -192,6 +194,12 @@ function createTriggers(db: Database, table: Table, index: number): void {
   const onKeyUpdate = afterUpdateOf(table, table.key);
   trigger("leave", onKeyUpdate, whenChanged(table.key), EVENT.gone, goneArgs);
   trigger("arrive", onKeyUpdate, whenChanged(table.key), EVENT.movedHere, newKey);
+  // An UPDATE from 1 to 1.0 moves no row, and all other triggers would report only the new spelling.
+  if (allowsSpellings(table)) {
+    const beforeKeyUpdate = `BEFORE UPDATE OF ${table.key.map(quoteName).join(", ")}`;
+    const whenEqual = `WHEN NOT (${isChanged(table.key)})`;
+    trigger("respell", beforeKeyUpdate, whenEqual, EVENT.written, keyArguments(table, "OLD"));
+  }
 
   const reportOldValue = (name: string, column: string, kind: bigint): void => {
     const args = `${keyArguments(table, "OLD")}, ${oldValue(column)}`;
@@ -224,8 +232,12 @@ function afterUpdateOf(table: Table, columns: readonly string[]): string {
 }
 
 function whenChanged(columns: readonly string[]): string {
-  const conditions = columns.map((name) => `OLD.${quoteName(name)} IS NOT NEW.${quoteName(name)}`);
-  return `WHEN ${conditions.join(" OR ")}`;
+  return `WHEN ${isChanged(columns)}`;
+}
+
+/** A column's own collation could hide a change from 'a' to 'A'. */
+function isChanged(columns: readonly string[]): string {
+  return columns.map((name) => `OLD.${quoteName(name)} IS NOT NEW.${quoteName(name)} COLLATE BINARY`).join(" OR ");
 }
 
 // From events to rows.
@@ -245,7 +257,7 @@ function touchedRows(events: readonly SqlValue[][], tables: readonly Table[]): T
 function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, key: readonly SqlValue[]): TouchedRow {
   assertKeyText(key);
   const keyBytes = encodeKey(key);
-  const id = rowId(table.name, keyBytes);
+  const id = keyId(table, { key, keyBytes });
   let row = touched.get(id);
   if (row === undefined) {
     row = {

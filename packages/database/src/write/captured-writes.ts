@@ -5,6 +5,7 @@
  */
 import { AppError, must, type Statement } from "@patina/base";
 import type { Origins } from "../log/origins.js";
+import { hasOtherSpellings, isSameSpelling } from "../rows/key-spellings.js";
 import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
 import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
 import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
@@ -102,9 +103,11 @@ export class CapturedWrites {
   }
 
   /** Returns the changed row, or undefined if nothing changed. It also repairs columns that a REPLACE has reset. */
-  #readIfChanged(touched: TouchedRow): PendingRow | undefined {
-    const { table, key, keyBytes } = touched;
+  #readIfChanged(reported: TouchedRow): PendingRow | undefined {
+    const { table } = reported;
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
+    const touched = hasOtherSpellings(reported.key, table) ? keepSpelling(rows, reported) : reported;
+    const { key, keyBytes } = touched;
     const rowNow = rows.read(key, keyBytes);
     if (rowNow === undefined) return pendingDeletion(rows, touched);
     return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, rowNow));
@@ -129,6 +132,18 @@ export class CapturedWrites {
     }
     return pendingRow(rows, touched, oldMetadata, { state: encodedValues, values, unknownColumns });
   }
+}
+
+/**
+ * Gives a key the spelling that it had before the transaction, even if it only had a tombstone. A member of release
+ * 0.7.0 would be damaged by a second spelling. A new key stays as the SQL has written it.
+ */
+function keepSpelling(rows: TableRows, touched: TouchedRow): TouchedRow {
+  const written = rows.spellingInTable(touched.key);
+  const wasInTable = previousClock(touched, rows.read(touched.key, touched.keyBytes)) !== undefined;
+  const { key, keyBytes } = wasInTable ? touched : (rows.spellingInSideTables(touched.key) ?? written ?? touched);
+  if (written !== undefined && !isSameSpelling(written.keyBytes, keyBytes)) rows.respell(key);
+  return { ...touched, key, keyBytes };
 }
 
 function pendingDeletion(rows: TableRows, touched: TouchedRow): PendingRow | undefined {

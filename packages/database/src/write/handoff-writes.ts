@@ -7,7 +7,7 @@ import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Owners } from "../owners/ownership.js";
 import { type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
-import { encodeKey, rowId } from "../rows/row-codec.js";
+import { rowId } from "../rows/row-codec.js";
 import { changedColumns, type TableRows } from "../rows/rows.js";
 import { encodeState } from "../rows/state-codec.js";
 import { assertKeyText, assertUnicode } from "../rows/unicode.js";
@@ -29,8 +29,7 @@ export class HandoffWrites {
     const changedRowIds = new Set<string>();
     for (const handoff of handoffs) {
       const rows = tableWithOwners(handoff, tables);
-      const key = rows.storedKey(requestedKey(handoff, rows.table.key));
-      const keyBytes = encodeKey(key);
+      const { key, keyBytes } = rows.locate(rows.storedKey(requestedKey(handoff, rows.table.key)));
       const id = rowId(handoff.table, keyBytes);
       if (changedRowIds.has(id)) throw new AppError("bad-request", `${handoff.table} lists one row twice`);
       const row = this.#pendingRow(db, handoff, rows, { key, keyBytes });

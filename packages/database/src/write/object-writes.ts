@@ -15,7 +15,7 @@ import { type Hlc, type HlcClock, must, type RowWrite, type SqlValue } from "@pa
 import type { Origins } from "../log/origins.js";
 import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
 import { type Clock, type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
-import { encodeKey, rowId } from "../rows/row-codec.js";
+import { keyId } from "../rows/key-spellings.js";
 import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
 import { encodeState } from "../rows/state-codec.js";
 import { assertKeyText, notUnicode } from "../rows/unicode.js";
@@ -153,7 +153,7 @@ function* targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, Tab
   const writesByRow = new Map<string, RowWrite[]>();
   for (const write of writes) {
     const target = targetOf(write, tables);
-    const id = rowId(write.table, target.keyBytes);
+    const id = keyId(target.rows.table, target);
     const kept = targets.get(id);
     if (kept === undefined) {
       targets.set(id, targets.size < KEPT_TARGETS_MAX ? target : write);
@@ -183,8 +183,8 @@ function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Targe
     return value;
   });
   assertKeyText(given);
-  const key = rows.storedKey(given);
-  return { write, rows, key, keyBytes: encodeKey(key) };
+  const { key, keyBytes } = rows.locate(rows.storedKey(given));
+  return { write, rows, key, keyBytes };
 }
 
 /** A column's value, which may be null; `absent` if the object does not have the column. */

@@ -11,7 +11,6 @@
 import { AppError, must, type OriginId, type RowCondition, type RowWrite, type SqlValue } from "@patina/base";
 import type { Origins } from "../log/origins.js";
 import type { Clock } from "../rows/row-clock.js";
-import { encodeKey } from "../rows/row-codec.js";
 import type { TableRows } from "../rows/rows.js";
 import { assertKeyText } from "../rows/unicode.js";
 import { isReserved } from "../sql/reserved.js";
@@ -77,8 +76,8 @@ export function readObject(
     return value;
   });
   assertKeyText(key);
-  const storedKey = rows.storedKey(key);
-  const row = rows.read(storedKey, encodeKey(storedKey));
+  const { key: storedKey, keyBytes } = rows.locate(rows.storedKey(key));
+  const row = rows.read(storedKey, keyBytes);
   if (row === undefined) return undefined;
   const byName = new Map<string, SqlValue>();
   table.key.forEach((name, i) => byName.set(name, must(storedKey[i], "a key value")));

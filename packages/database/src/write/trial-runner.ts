@@ -8,6 +8,7 @@
  */
 import { AppError, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
+import { keyEquals } from "../rows/key-sql.js";
 import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
 import { createTableAccessors } from "../rows/rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
@@ -146,7 +147,7 @@ function writeByKey({ rows: { table }, key, values }: PendingRow): Statement {
 }
 
 function deletionOf({ name, key }: Table): string {
-  return `DELETE FROM ${quoteName(name)} WHERE ${key.map((column) => `${quoteName(column)} = ?`).join(" AND ")}`;
+  return `DELETE FROM ${quoteName(name)} WHERE ${keyEquals(key)}`;
 }
 
 function upsertOf({ name, key, values }: Table): string {

@@ -22,7 +22,7 @@ import { assertKeyText, notUnicode } from "../rows/unicode.js";
 import { isStoredAsIs } from "../tables/affinity.js";
 import type { Table } from "../tables/layout.js";
 import { checkCondition, columnUnknown, keyMissing, tableNamed, tagAt } from "./object.js";
-import { typedRow } from "./typed-values.js";
+import { typedRow } from "./typed-row.js";
 
 const NO_EXPLICIT_TIME = { hlc: undefined, isLaterThanRow: false } as const;
 
@@ -172,7 +172,7 @@ function* targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, Tab
 function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
   const rows = tableNamed(sent.table, tables);
   const { table } = rows;
-  const write = sent.typed === true ? typedRow(sent, table) : sent;
+  const write = sent.typed === true ? typedRow(sent, rows) : sent;
   const { values } = write;
   for (const column of Object.keys(values)) {
     if (!table.writable.has(column)) throw columnUnknown(table, column);

@@ -90,6 +90,38 @@ test.each<[string, SqlValue, string]>([
     expect(resultOf(column, write)).toEqual([null, expect.stringContaining(why)]);
 });
 
+test.each<[column: string, sql: string, sentBack: SqlValue]>([
+  ["loose", "9007199254740993", "9007199254740993"],
+  ["loose", "9e999", "9e999"],
+  ["loose", "2.0", 2n],
+  ["loose", "-0.0", 0n],
+  ["loose", "1152921504606846976.0", 1152921504606847000n],
+  ["loose", "1e20", "100000000000000000000"],
+  ["name", "x'0102'", Uint8Array.of(1, 2)],
+  ["n", "'four'", "four"],
+  ["n", "1.5", 1.5],
+  ["ok", "'true'", "true"],
+])("%s keeps %s if its JSON is written back", (column, sql, sentBack) => {
+  const store: Write = {
+    kind: "statements",
+    statements: [{ sql: `REPLACE INTO t (id, ${column}) VALUES ('j', ${sql})`, params: [] }],
+  };
+  const putBack: Write = { kind: "rows", rows: [{ table: "t", values: { [column]: sentBack, id: "j" }, typed: true }] };
+  expect(database.commit([store, putBack], 1)).toMatchObject([{ ok: true }, { ok: true, change: undefined }]);
+});
+
+test.each<[SqlValue, SqlValue]>([
+  [2.5, "2.5"],
+  [2, "2"],
+  [Infinity, "Infinity"],
+  ["9007199254740993", 9007199254740993n],
+])("an object can change %o to %o", (before, loose) => {
+  const put: Write = { kind: "rows", rows: [{ table: "t", values: { id: "j", loose }, typed: true }] };
+  const store: Write = { kind: "rows", rows: [{ table: "t", values: { id: "j", loose: before } }] };
+  database.commit([store, put], 1);
+  expect(database.read("SELECT loose FROM t WHERE id = 'j'")).toEqual([[loose]]);
+});
+
 test("every floating-point number is accepted, with however many digits a program prints it", async () => {
   const reals = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((it) => it !== 0);
   await fc.assert(

@@ -1,7 +1,7 @@
 /**
- * Validates and converts the values in a user's write according to their columns' types. This must happen before
- * SQLite's own conversion, after which a trigger could no longer tell 007 from 7. Rows that are sent as objects are
- * converted directly. SQL statements are rewritten to pass each value that SQLite could alter through a function:
+ * Validates and converts the values in a user's SQL according to their columns' types. This must happen before
+ * SQLite's own conversion, after which a trigger could no longer tell 007 from 7. A statement is therefore rewritten
+ * to pass each value that SQLite could alter through a function:
  *
  *   UPDATE t SET n = ?   →   UPDATE t SET n = _patina_value(0, ?)
  *
@@ -10,7 +10,7 @@
  *
  *   INSERT INTO t (n) WITH _patina_source (c0) AS MATERIALIZED (SELECT …) SELECT _patina_result(0, c0) FROM _patina_source
  */
-import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
+import { must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { type Assignment, assignmentsOf, type SourceQuery } from "../sql/assignments.js";
 import { tokensInParentheses } from "../sql/clauses.js";
@@ -18,37 +18,6 @@ import type { IsStoredBySpelling } from "../sql/json-parameters.js";
 import { foldName, isWord, type Token, tokenize } from "../sql/tokens.js";
 import { convertToColumnType, type TypedColumn } from "../tables/column-value.js";
 import type { Table } from "../tables/layout.js";
-import { columnUnknown } from "./object.js";
-
-/**
- * Converts an object's values. Throws `sql-error` for an unknown column. An invalid value throws `bad-request`, except
- * in a deletion.
- */
-export function typedRow(write: RowWrite, table: Table): RowWrite {
-  const values = Object.create(null) as Record<string, SqlValue>;
-  for (const [name, value] of Object.entries(write.values)) {
-    // Column names ignore case. Trying the exact name first only saves the cost of folding it.
-    const column = table.typed.get(name) ?? table.typed.get(foldName(name));
-    if (column === undefined) throw columnUnknown(table, name);
-    if (column.name in values) {
-      throw new AppError("bad-request", `${column.name} is named twice`, {
-        hint: "Remove one of the two.",
-        details: { field: name },
-      });
-    }
-    values[column.name] = write.deleted === true ? keyToDelete(column, value) : convertToColumnType(column, value);
-  }
-  return { ...write, values };
-}
-
-/** Accepts an invalid key in a deletion, because SQL may have stored such a key, and its row must remain deletable. */
-function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
-  try {
-    return convertToColumnType(column, value);
-  } catch {
-    return value;
-  }
-}
 
 /** The SQL function that wraps a lone parameter. It checks and converts a value of any type. */
 const VALUE = "_patina_value";

@@ -69,6 +69,11 @@ test("parameters keep their zeros and their digits, or are refused", async () =>
   }
 });
 
+test("2.0 is a real in arithmetic", async () => {
+  const { stdout } = await patina("query", "SELECT 5 / ?, 5 / ?", ...params("2.0", "2"), "-o", "json");
+  expect(JSON.parse(stdout)).toMatchObject({ rows: [["iad", 2.5, 2]] });
+});
+
 test("a list in one line stops at a value that does not fit, and continues after it", async () => {
   const list = file("list.json", '[{"id":"j1","name":18446744073709551615},{"id":"j2","price":1e999},{"id":"j3"}]');
   const { status, stderr } = await patina("import", "things", list);

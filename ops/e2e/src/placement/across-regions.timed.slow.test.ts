@@ -2,7 +2,7 @@
 import { createSocket } from "node:dgram";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type PatinaClient } from "@patina/api";
+import { LongNumber, type PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { systemNow } from "@patina/system";
@@ -245,6 +245,14 @@ describe("a query across regions", () => {
       const dead = await queryAt("scope=all", sql);
       expect([rowsOf(dead), dead.at(-1)?.eoq?.missing.map(({ region }) => region)]).toEqual([["iad q1"], ["fra"]]);
     });
+  });
+
+  test("passes on each parameter as it was written, and a refusal with its remedy", async () => {
+    const real = [new LongNumber("2.0")];
+    expect(rowsOf(await queryAt("scope=region:iad", ["SELECT 5 / ?", real]))).toEqual(["iad 2.5"]);
+    const [unclear, rowid] = [["SELECT 5 / (SELECT ?)", real], "SELECT rowid FROM machines"];
+    expect((await queryAt("scope=all", unclear)).at(-1)).toMatchObject({ hint: expect.stringContaining("CAST") });
+    expect((await queryAt("scope=all", rowid)).at(-1)).toMatchObject({ hint: expect.stringContaining("primary key") });
   });
 
   test("reports invalid SQL and an unknown scope as errors", async () => {

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { defaultBulkLimits } from "./bulk-limits.js";
-import { LongNumber, parseExactly, stringifyExactly } from "./exact-json.js";
+import { LongNumber, parseExactly, parseStatementsExactly, stringifyExactly } from "./exact-json.js";
 import { addObjectRoutes } from "../routes/object-routes.js";
 import { problemResponse } from "../problem.js";
 import { parseStatement } from "./statement.js";
@@ -52,6 +52,23 @@ test("every written value is read back", async () => {
 test("in parameters of statements, and in JSON that is stored as text", () => {
   const body = parseExactly('["SELECT ?, ?", [9007199254740993, {"n": 9007199254740993}]]');
   expect(parseStatement(body, 10).params).toEqual([9007199254740993n, '{"n":9007199254740993}']);
+});
+
+test("a whole number that is written as a real stays one, except inside a list or an object", () => {
+  const body = parseStatementsExactly('["", [2.0, 2, 1e3, 2.5, [1.0, 2], {"n": 2.0}, 9007199254740993.0]]');
+  expect(parseStatement(body, 10).params).toEqual([
+    2,
+    2n,
+    1000,
+    2.5,
+    Uint8Array.of(1, 2),
+    '{"n":2}',
+    9007199254740993n,
+  ]);
+});
+
+test("parameters whose names differ only in their prefix are refused", () => {
+  expect(() => parseStatement(["SELECT :a, @a", { ":a": 1, "@a": 2 }], 10)).toThrow('two parameters are called "a"');
 });
 
 test("a number that would be rounded keeps its digits within JSON, and is refused as a parameter", () => {

@@ -15,7 +15,7 @@ function meaningOf(sql: string, value: SqlValue, { keyType = "TEXT", isOwnApi = 
     const params = sql.includes(":x") ? { x: value } : [value];
     return Object.values(new JsonParameters(sql, storedBySpellingIn(table)).valuesOf(params, isOwnApi))[0];
   } catch (thrown) {
-    expect(thrown).toMatchObject({ code: "bad-request", hint: expect.stringContaining("CAST") as unknown });
+    expect(thrown).toMatchObject({ code: "sql-not-allowed", hint: expect.stringContaining("CAST") as unknown });
     return REFUSED;
   }
 }

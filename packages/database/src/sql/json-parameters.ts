@@ -50,7 +50,7 @@ export class JsonParameters {
 
   /**
    * Returns the values to bind. `isOwnApi` is false for Corrosion's protocol, in which `2.0` is always a real, and a list
-   * always stands for bytes. Throws `bad-request`.
+   * always stands for bytes. Throws `sql-not-allowed`.
    */
   valuesOf(params: Statement["params"], isOwnApi: boolean): Statement["params"] {
     const isInQuestion = (value: SqlValue): boolean =>
@@ -190,14 +190,14 @@ function isWholeReal(value: SqlValue): value is number {
 
 function unclearReal(value: number, key: Key): AppError {
   const message = `parameter ${key} is ${value}.0, and the statement may need it both as a real and as an integer`;
-  return new AppError("bad-request", message, {
+  return new AppError("sql-not-allowed", message, {
     hint: `Write CAST(? AS REAL) where it must be a real, or send ${value} without a decimal point.`,
   });
 }
 
 function unclearList(key: Key): AppError {
   const message = `parameter ${key} is a list that stands for bytes, but the statement may read it as JSON`;
-  return new AppError("bad-request", message, {
+  return new AppError("sql-not-allowed", message, {
     hint: 'Send JSON as text, such as "[2,4]". If you mean bytes, write CAST(? AS BLOB).',
   });
 }

@@ -47,3 +47,8 @@ test("a path, and the number that a member is compared with, may be parameters",
 test("a member in a view equals its text and its number", async () => {
   expect(await answerTo("SELECT plain FROM paths WHERE port = '80' AND port = 80")).toBe("1");
 });
+
+test("SQLite's own tables describe the schema as it was declared", async () => {
+  expect(await answerTo("SELECT name FROM pragma_table_info('apps') WHERE pk > 0")).toBe("app");
+  expect(await answerTo("SELECT type FROM sqlite_master WHERE name = $1", "apps")).toBe("table");
+});

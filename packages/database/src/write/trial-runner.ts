@@ -33,7 +33,7 @@ import { StatementCache } from "./statement-cache.js";
 const CACHED_MAX = 16;
 
 /** Sets `last_insert_rowid()` and `changes()` to 0, as on a new connection. They would describe the previous trial. */
-const RESET_COUNTERS = "INSERT INTO temp._patina (rowid) VALUES (0); DELETE FROM temp._patina WHERE 0";
+const RESET_COUNTERS = "INSERT INTO _patina_empty (rowid) VALUES (0); DELETE FROM _patina_empty WHERE 0";
 
 export interface TrialResult {
   /** Simple writes by key that have the same effect as the user's SQL. */
@@ -58,7 +58,6 @@ export class TrialRunner {
     // Changes stay in memory, where they count against the limit of the process, and never reach the file.
     this.#db.pragma("cache_spill = OFF");
     this.#db.pragma("temp_store = MEMORY");
-    this.#db.exec("CREATE TEMP TABLE _patina (unused)");
     this.#db.function("total_changes", () => {
       throw new AppError("sql-not-allowed", "total_changes() would count other clients' writes", {
         hint: "Use changes(), or the counts in the response.",
@@ -96,6 +95,7 @@ export class TrialRunner {
     const schemaVersion = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
     if (this.#cached?.schemaVersion === schemaVersion) return this.#cached.recorder;
     dropTemporaryObjects(db);
+    db.exec("CREATE TEMP TABLE _patina_empty (unused)");
     const recorder = createTrialRecorder(db, this.#includesUnchangedRow);
     this.#cached = { schemaVersion, recorder };
     return recorder;

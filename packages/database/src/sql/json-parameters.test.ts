@@ -50,6 +50,8 @@ test.each<[string, unknown]>([
 test.each<[string, unknown]>([
   ["INSERT INTO t VALUES (?, 'a', 1 / 2)", 2n],
   ["INSERT INTO t VALUES (1, 'a', 1 / ?)", 2],
+  ["INSERT INTO t SELECT id, s, ? * 2 FROM t", 2],
+  ["UPDATE t SET r = 1 WHERE r IN (SELECT ? * 2)", 2],
   ["INSERT INTO t VALUES (? + 1, 'a', 1)", REFUSED],
   ["INSERT INTO t SELECT * FROM (SELECT ? + 1, 'a', 1)", REFUSED],
 ])("with a BLOB key, 2.0 in %s is %o", (sql, meaning) => {

@@ -107,18 +107,23 @@ function hasUserValue(expression: Tokens): boolean {
  * become another text than the integer 3, or another spelling of its key.
  */
 export function storedBySpellingIn(table: Table): IsStoredBySpelling {
-  const blobKeys = table.key.filter((_, at) => table.keyAffinities[at] === "blob").map(foldName);
-  const isAffected = (name: string): boolean => blobKeys.includes(name) || table.typed.get(name)?.kind === "text";
   let stored: ReadonlySet<Token> | undefined;
-  return (parameter, tokens) => {
-    // Values that pass through a subquery are not traced, so any of them could become a key.
-    stored ??= new Set(
-      blobKeys.length > 0 && tokens.some((token) => isWord(token, "SELECT", "WITH"))
-        ? tokens
-        : assignmentsOf(tokens, () => table.insertColumns).flatMap((it) =>
-            isAffected(foldName(it.column)) ? it.expression : [],
-          ),
-    );
-    return stored.has(parameter);
-  };
+  return (parameter, tokens) => (stored ??= tokensStoredBySpelling(table, tokens)).has(parameter);
+}
+
+function tokensStoredBySpelling(table: Table, tokens: Tokens): Set<Token> {
+  const blobKeys = table.key.filter((_, at) => table.keyAffinities[at] === "blob").map(foldName);
+  const isBlobKey = ({ column }: Assignment): boolean => blobKeys.includes(foldName(column));
+  const assignments = assignmentsOf(tokens, () => table.insertColumns);
+  // Values that pass through a subquery are not traced, so any that is not assigned elsewhere could become the key.
+  const isKeyUntraced = assignments.some(isBlobKey) && tokens.some((token) => isWord(token, "SELECT", "WITH"));
+  const stored = new Set(isKeyUntraced ? tokens : []);
+  for (const assignment of assignments) {
+    const isAffected = isBlobKey(assignment) || table.typed.get(foldName(assignment.column))?.kind === "text";
+    for (const token of assignment.expression) {
+      if (isAffected) stored.add(token);
+      else stored.delete(token);
+    }
+  }
+  return stored;
 }

@@ -10,7 +10,7 @@ import { type ColumnStatements, prepareColumnStatements } from "./column-stateme
 import type { DroppedNames } from "../rows/dropped-names.js";
 import { isSameSpelling } from "../rows/key-spellings.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { decodeState } from "../rows/state-codec.js";
+import { decodeState, isLeftOut } from "../rows/state-codec.js";
 import type { TableRows, UnknownData } from "../rows/rows.js";
 import type { UnknownColumn, UnknownColumns } from "../rows/unknown-columns.js";
 import type { UnknownRows } from "../rows/unknown-rows.js";
@@ -82,7 +82,7 @@ function tryWriteValue(
   key: readonly SqlValue[],
   value: SqlValue,
 ): boolean {
-  if (statements === undefined || isSameValue(value, statements.defaultValue)) return false;
+  if (statements === undefined || isLeftOut(value, statements.defaultValue)) return false;
   const before = statements.read.get(...key);
   try {
     statements.write.run(value, ...key);

@@ -104,7 +104,11 @@ function findColumn(columns: Shape["values"], nameBytes: Uint8Array, searchFrom:
 }
 
 function isDefault(table: Shape, index: number, value: SqlValue): boolean {
-  const byDefault = table.values[index]?.defaultValue ?? null;
+  return isLeftOut(value, table.values[index]?.defaultValue ?? null);
+}
+
+/** Whether an encoded state omits this value of a column whose default is `byDefault`. */
+export function isLeftOut(value: SqlValue, byDefault: SqlValue): boolean {
   if (value instanceof Uint8Array) return byDefault instanceof Uint8Array && Buffer.compare(value, byDefault) === 0;
   // -0 equals a default of 0, but leaving it out would lose its sign.
   return value === byDefault && !Object.is(value, -0);

@@ -1,4 +1,4 @@
-/** Builds the states from which `patina fleet upgrade` decides. Unless a test says otherwise, all is well on 0.6.0. */
+/** Builds the states from which `patina fleet upgrade` decides. Unless a test says otherwise, all is well on 0.7.0. */
 import type { PackageIdentity } from "../commands/fleet/debian-package.js";
 import type { Agent, ClusterState, HostState, Member, UnitState } from "../commands/fleet/upgrade/plan.js";
 
@@ -6,7 +6,7 @@ export function packageOf(version: string, build = version): PackageIdentity {
   return { version, architecture: "amd64", build };
 }
 
-export const [OLD, NEW] = [packageOf("0.6.0"), packageOf("0.7.0")];
+export const [OLD, NEW] = [packageOf("0.7.0"), packageOf("0.8.0")];
 
 export const RUNNING: UnitState = {
   isEnabled: true,

@@ -60,8 +60,9 @@ test("a crash outlasts an upgrade and a downgrade, and a replaced container stay
   await crash("wiki");
   await expectRows("blog started", "blog stopped", "shop failing", "wiki failing");
 
-  // The last release cannot show a failure whose container is gone.
   await switchTo(released);
-  await expectRows("blog started", "blog stopped", "shop failing");
+  // The new row shows that this registrar has written its own list.
+  await run("news", "news");
+  await expectRows("blog started", "blog stopped", "news started", "shop failing", "wiki failing");
   expect(registrar?.output()).not.toMatch(/forgotten|cannot/);
 });

@@ -4,7 +4,7 @@
  */
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, needsRelease, Observer, outputOf, runPatina } from "@patina/testkit";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { enrol } from "../testing/enrolling.js";
 import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
@@ -20,7 +20,7 @@ async function start(release: string, hosts: Readonly<Record<string, number>>): 
   return fleet;
 }
 
-test.each(["b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82"])(
+test.each(["b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82", "467b11b62"])(
   "a fleet of %s keeps its rows and deletions, accepts a new host, and restores from the checkpoints of both releases",
   options,
   async (commit) => {
@@ -47,8 +47,10 @@ test.each(["b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82"])(
   },
 );
 
-describe.each(["84c443d", "83e042a2", "00e4f0f2", "6f3983d82"] as const)("%s", (commit) => {
-  test("leaves drains, revocations, enrolments and followed apps that today's agents use", options, async () => {
+test.each(["84c443d", "83e042a2", "00e4f0f2", "6f3983d82", "467b11b62"])(
+  "%s leaves drains, revocations, enrolments and followed apps that today's agents use",
+  options,
+  async (commit) => {
     const release = buildRelease(commit);
     const fleet = await start(release, { global: 1, iad: 2, fra: 1 });
     const [signer, drained] = [fleet.host("iad-1"), fleet.host("iad-2")];
@@ -85,9 +87,11 @@ describe.each(["84c443d", "83e042a2", "00e4f0f2", "6f3983d82"] as const)("%s", (
     await newcomer.start();
     await put(enrolled, ["after"]);
     await expectRows(fleet, ["after"]);
-  });
+  },
+);
 
-  test("goes on with today's files after a crash, and restores today's checkpoint", options, async () =>
-    expectWayBack(commit),
-  );
-});
+test.each(["84c443d", "83e042a2", "00e4f0f2", "6f3983d82"] as const)(
+  "%s goes on with today's files after a crash, and restores today's checkpoint",
+  options,
+  async (commit) => expectWayBack(commit),
+);

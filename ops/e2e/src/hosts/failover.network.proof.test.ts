@@ -211,17 +211,16 @@ describe.each(LAYOUTS)("three hosts, %s", needsRealNetwork(), (_, layout) => {
   test("a host that reaches neither port of its peers prefers its own machines, twice in a row", isolateTwice);
 
   describe("beside an agent of the last release", needsRelease(LAST_RELEASE), () => {
-    // Each test needs a new process, because that release probes slowly for a while after any peer has died.
-    beforeEach(async () => {
-      await a.downgrade(buildRelease(LAST_RELEASE));
+    beforeAll(async () => {
       await settle(fleet);
+      await a.downgrade(buildRelease(LAST_RELEASE));
     });
 
-    test("a host without power is avoided early by today's agent, and as before by the other", async () => {
+    test("both releases avoid a host without power before it is declared dead", async () => {
       await expectFailoverBeforeDeath(fleet, c);
     });
 
-    test("running hosts stay listed while all gossip is dropped, and today's agent notices a death", async () => {
+    test("both releases keep the running hosts while all gossip is dropped, and notice a death", async () => {
       await expectAllListedWithoutGossip(fleet, "DROP");
       await expectDeadHostToLeave(fleet, c);
     });

@@ -185,15 +185,22 @@ describe("two regions", needsRealNetwork(), () => {
       expect((await client.call(API.getLocalApps)).patterns).toEqual(["db"]);
   });
 
-  test("agents of the last release start on data with the record, and behave as before", async () => {
-    const router = routerOn(caller);
-    for (const host of [caller, router]) await host.downgrade(release);
-    database.registrar.remove("db");
-    await untilAll([overApi(caller, "db/endpoints"), overApi(router, "db/endpoints")], "fra-1");
-    await untilAll([overApi(replica, "db/endpoints"), overApi(replica, "db/placement")], "");
+  test("agents of the last release keep the rule, and each release learns of the other's changes", async () => {
+    for (const host of [caller, routerOn(fleet.host("fra-1"))]) await host.downgrade(release);
+    const wrong = await wrongDuring(NOT_FOREIGN, async (lookups) => {
+      for (const app of ["db", "web"]) database.registrar.remove(app);
+      await untilAll(lookups, "");
+      await untilWebFailsOver();
+    });
+    expect(wrong).toEqual([]);
+
     await replica.client.call(API.changeLocalApps, { body: { add: ["cache"] } });
+    await caller.client.call(API.changeLocalApps, { body: { add: ["queue"] } });
     await fleet.untilEqual("iad", WITHIN_MS);
+    const expectAllPatterns = async ({ client }: Host): Promise<void> =>
+      expect((await client.call(API.getLocalApps)).patterns).toEqual(["cache", "db", "queue"]);
+    for (const host of [caller, replica]) await expectAllPatterns(host);
     await caller.upgrade();
-    expect((await caller.client.call(API.getLocalApps)).patterns).toEqual(["cache", "db"]);
+    await expectAllPatterns(caller);
   });
 });

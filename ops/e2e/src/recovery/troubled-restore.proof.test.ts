@@ -129,12 +129,12 @@ test("a host that dies in its turn is named, and repeating the command reverts n
   expect(await generationAt(last)).toBe(generation);
 });
 
-test("agents of the last release are no reason to refuse", needsRelease(LAST_RELEASE), async () => {
+test("agents of the last release are checked too, and follow a rollback", needsRelease(LAST_RELEASE), async () => {
   const old = [fleet.host("iad-1"), fleet.host("iad-2")];
   for (const host of old) await host.downgrade(buildRelease(LAST_RELEASE));
   const repair = await loseStore(fleet.host("iad-1"));
   const { stdout, stderr } = await rollBack("--dry-run");
-  expect(stderr).toMatch(/warning: iad-1 may be unable to restore: .*missing\.json/);
+  expect(stderr).toMatch(/warning: iad-1 cannot restore now.*missing\.json/);
   expect(stderr + stdout).not.toMatch(/too old|iad-2|--force/);
   await repair();
   const rolledBack = await rollBack();

@@ -131,25 +131,14 @@ test("the command says when new flags drop some of the registrars' former ones",
   expect(stderr).toContain("flags were '--docker --consul', and are now '--consul'");
 });
 
-test(
-  "the last release rejects a fleet directory for as long as it has chosen ports",
-  needsRelease(LAST_RELEASE),
-  async () => {
-    const listAsReleased = async (): Promise<CommandResult> =>
-      runCommand(process.execPath, [
-        patinaIn(buildRelease(LAST_RELEASE)),
-        "fleet",
-        "list",
-        "--dir",
-        join(dir, "fleet"),
-      ]);
-    await outputOf(patina("fleet init iad"));
-    await add("iad", "worker", "127.0.0.1 --api-port 9080");
-    expect(await listAsReleased()).toMatchObject({ stderr: expect.stringContaining("config-invalid") });
-    await add("iad", "worker", "127.0.0.1 --api-port 8080");
-    expect(await outputOf(listAsReleased())).toContain(":8080");
-  },
-);
+test("the last release reads a fleet directory with chosen ports", needsRelease(LAST_RELEASE), async () => {
+  const list = [patinaIn(buildRelease(LAST_RELEASE)), "fleet", "list", "--dir", join(dir, "fleet")];
+  await outputOf(patina("fleet init iad"));
+  for (const port of [9080, 8080]) {
+    await add("iad", "worker", `127.0.0.1 --api-port ${port}`);
+    expect(await outputOf(runCommand(process.execPath, list))).toContain(`:${port}`);
+  }
+});
 
 test("a second region is refused after the only router was removed again", async () => {
   await outputOf(patina("fleet init iad --standalone"));

@@ -5,7 +5,7 @@
 import { needs, needsAll, thisPartOf } from "@patina/base/testing";
 import { type CommandResult, LAST_RELEASE, needsRelease, needsSystemdHosts } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { HOSTS, STORE, UpgradeSite } from "../testing/upgrade-site.js";
+import { HOSTS, STORE, UpgradeSite, versionOf } from "../testing/upgrade-site.js";
 
 const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsSystemdHosts());
 const WORKER_UNITS = "patina-regional@iad patina-register@iad";
@@ -81,7 +81,6 @@ async function upgradeWithInterruptions(fleet: UpgradeSite): Promise<void> {
 
 async function tryForbiddenDowngrade(fleet: UpgradeSite): Promise<void> {
   const { site } = fleet;
-  await site.run("patina apps local add db");
   await site
     .host("iad-1")
     .run("cp /etc/patina/iad.register.env . && sed -i 's/--services/--later &/' /etc/patina/iad.register.env");
@@ -89,9 +88,8 @@ async function tryForbiddenDowngrade(fleet: UpgradeSite): Promise<void> {
   await site.host("iad-3").run("echo 'later_key = true' >/etc/patina/iad.local.toml");
   const obstacles = [/iad-1.internal: .*--later/, /iad-2.internal: .*later_variable/i, /iad-3.internal: .*later_key/];
   await expectUnchanged(fleet, HOSTS, async () =>
-    expectExit(await fleet.upgrade(fleet.released), REFUSED, ...obstacles, "`patina apps local remove db`"),
+    expectExit(await fleet.upgrade(fleet.released), REFUSED, ...obstacles),
   );
-  await site.run("patina apps local remove db");
   await site.host("iad-1").run("cp iad.register.env /etc/patina/");
   await site.host("iad-2").run("rm /etc/patina/global.env");
   await site.host("iad-3").run("rm /etc/patina/iad.local.toml");
@@ -100,6 +98,7 @@ async function tryForbiddenDowngrade(fleet: UpgradeSite): Promise<void> {
 async function upAndDownUnderTraffic(): Promise<void> {
   const fleet = await UpgradeSite.start({ hasRouters: true });
   await fleet.serveHello();
+  await fleet.site.run("patina apps local add db");
   await expectUnchanged(fleet, HOSTS, async () => {
     const order = /checkpoint of global[^]*router-1[^]*router-2[^]*router-3[^]*iad-1[^]*iad-2[^]*iad-3/;
     expectExit(await fleet.upgrade(fleet.present, "--dry-run"), 0, order, "Nothing was changed");
@@ -119,7 +118,9 @@ async function upAndDownUnderTraffic(): Promise<void> {
     await fleet.expectVersion(fleet.released, ALL_UNITS);
   });
   await fleet.site.eventually("patina status", /iad +3 of 3[^]*global +3 of 3/);
-  await fleet.site.run("patina events");
+  expect(await fleet.site.run("patina apps local list")).toMatch(/\bdb\b/);
+  const events = await fleet.site.run("patina events --action upgrade");
+  for (const file of [fleet.present, fleet.released]) expect(events).toContain(`to ${versionOf(file)}`);
 }
 
 async function tryRefusals(fleet: UpgradeSite): Promise<void> {

@@ -82,6 +82,15 @@ const SINCE_467B11B62 = [
   "region restore --region iad --from latest --keep-leased",
 ];
 
+const SINCE_E1DC80935 = [
+  "fleet init --region iad --dir DIR/ports",
+  "fleet add worker --region iad --address 127.0.0.6 --api-port 9080 --dir DIR/ports --out DIR/moved",
+  "fleet list --dir DIR/ports -o json",
+  "fleet upgrade DIR/absent.deb --dir DIR/ports --dry-run",
+  "apps local add db -o json",
+  "apps local list -o json",
+];
+
 function fieldsIn(value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
   if (typeof value !== "object" || value === null) return [];
@@ -124,6 +133,7 @@ describe("scripts keep working", needsRelease("b09532c"), () => {
         ...SINCE_00E4F0F2,
         ...SINCE_6F3983D82,
         ...SINCE_467B11B62,
+        ...SINCE_E1DC80935,
       ],
     ],
   ] as const)("of %s", { timeout: 900_000 }, async (release, lines) => {

@@ -44,25 +44,18 @@ function including(hosts: readonly Host[]): RegExp {
   return new RegExp(`^(?!error).*${listOf(hosts).replaceAll(" ", ".*")}`);
 }
 
-function runsToday(fleet: Fleet, { release }: Host): boolean {
-  return release === fleet.installed;
-}
-
-/** A survivor that runs an earlier release only has to drop the host once it has declared it dead. */
 export async function expectFailoverBeforeDeath(fleet: Fleet, victim: Host): Promise<void> {
   const survivors = fleet.peersOf(victim);
-  const current = survivors.filter((host) => runsToday(fleet, host));
-  // Other regions may be reading from any survivor.
-  const far = current.length === survivors.length ? farAgents(fleet) : [];
+  const far = farAgents(fleet);
   const token = await fleet.token("iad", "read");
-  const early = [...listsAt(current, "wide"), ...listsAt([...current, ...far], "web")];
-  for (const host of current) early.push(overConsul(host, "web", token));
-  for (const host of [...current, ...far]) early.push(overWatch(host, "web"), await overXds(host, "web"));
-  const uniquelyTagged = current.flatMap((host) => [
+  const early = [...listsAt(survivors, "wide"), ...listsAt([...survivors, ...far], "web")];
+  for (const host of survivors) early.push(overConsul(host, "web", token));
+  for (const host of [...survivors, ...far]) early.push(overWatch(host, "web"), await overXds(host, "web"));
+  const uniquelyTagged = survivors.flatMap((host) => [
     overConsul(host, "db", token),
     ...listsAt([host], "db", victim.name),
   ]);
-  const [lists, findings] = [listsAt([...survivors, ...farAgents(fleet)], "web"), findingsAt(survivors)];
+  const [lists, findings] = [listsAt([...survivors, ...far], "web"), findingsAt(survivors)];
   await untilAll(early, listOf(fleet.hosts("iad")));
 
   const samples = await sampleDuring([...lists, ...findings], async () => {
@@ -70,10 +63,10 @@ export async function expectFailoverBeforeDeath(fleet: Fleet, victim: Host): Pro
     await fleet.powerOff(victim);
     await untilAll(early, listOf(survivors), PATIENCE_MS);
     reportSince(cutMs, `all ${early.length} lookups have avoided ${victim.name}`);
-    const causes = await wrongNow(avoidanceOf(victim, current), "suspected");
+    const causes = await wrongNow(avoidanceOf(victim, survivors), "suspected");
     const lostTags = await wrongNow(uniquelyTagged, including([victim]));
     // The states are read last, so all the answers above were given before the host was declared dead.
-    expect(await wrongNow(statesOf([victim], current), "suspect")).toEqual([]);
+    expect(await wrongNow(statesOf([victim], survivors), "suspect")).toEqual([]);
     expect({ causes, lostTags }).toEqual({ causes: [], lostTags: [] });
     await untilAll(statesOf([victim], survivors), "dead", PATIENCE_MS);
     await untilAll([...early, ...lists], listOf(survivors), PATIENCE_MS);
@@ -102,27 +95,23 @@ export async function expectAllListedWithoutGossip(fleet: Fleet, firewall: Firew
   expect(await outputOf(attempt)).toBe(firewall === "REJECT" ? "ECONNREFUSED" : "silence");
   expect.soft(wrongIn(samples, listOf(iad))).toEqual([]);
   // The other hosts' rows have been frozen since before the first sample.
-  const earlier = iad.flatMap((host) => (runsToday(fleet, host) ? [] : host.name));
-  const aged = samples
-    .filter(({ name }) => !earlier.some((host) => name.endsWith(host)))
-    .filter(({ atMs, ageMs }) => ageMs !== undefined && atMs > LAG_NOTICED_MS);
+  const aged = samples.filter(({ atMs, ageMs }) => ageMs !== undefined && atMs > LAG_NOTICED_MS);
   const tooYoung = aged.filter(({ atMs, ageMs = 0 }) => ageMs < atMs).map((it) => ({ ...it, text: "too young" }));
   expect(aged).not.toEqual([]);
   expect.soft(wrongIn(tooYoung, "")).toEqual([]);
 }
 
-/** For a region whose gossip is blocked. An agent of an earlier release only has to keep the running hosts. */
+/** For a region whose gossip is blocked. */
 export async function expectDeadHostToLeave(
   fleet: Fleet,
   victim: Host,
   fail: () => unknown = async () => fleet.powerOff(victim),
 ): Promise<void> {
   const survivors = fleet.peersOf(victim);
-  const current = survivors.filter((host) => runsToday(fleet, host));
   const samples = await sampleDuring(listsAt(survivors, "web"), async () => {
     const cutMs = performance.now();
     await fail();
-    await expectToBecome(listsAt(current, "web"), listOf(survivors), cutMs, `${victim.name} has left the lists`);
+    await expectToBecome(listsAt(survivors, "web"), listOf(survivors), cutMs, `${victim.name} has left the lists`);
   });
   expect(wrongIn(samples, including(survivors))).toEqual([]);
 }

@@ -1,4 +1,5 @@
 /** Three Debian hosts that run the last release's package, and the packages and traffic with which an upgrade is tried. */
+import { must } from "@patina/base";
 import { type CommandResult, expectThat, LAST_RELEASE, manualBlocks } from "@patina/testkit";
 import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "./debian-site.js";
 import { firstFile } from "./first-steps.js";
@@ -30,6 +31,11 @@ for ((round = 0; ; round++)); do
   report "write w-$round" ask iad 8080 /v1/transactions --json "[\\"INSERT OR REPLACE INTO machines (id, app) VALUES ('w-$round', 'rows')\\"]"
   sleep 0.2
 done`;
+
+/** Patina's version in the name of a package's file. */
+export function versionOf(file: string): string {
+  return must(/_([\d.]+)-/.exec(file)?.[1], `a version in ${file}`);
+}
 
 let built: Promise<string> | undefined;
 
@@ -114,7 +120,7 @@ export class UpgradeSite {
 
   /** Reads the version from the files that each unit's process runs. */
   async expectVersion(file: string, units: string, names: readonly string[] = HOSTS): Promise<void> {
-    const version = `"version": "${/_([\d.]+)-/.exec(file)?.[1]}"`;
+    const version = `"version": "${versionOf(file)}"`;
     for (const name of names)
       await this.site.host(name).run(`for unit in ${units}; do
         grep -F '${version}' $(dirname $(readlink /proc/$(systemctl show --value -p MainPID $unit)/exe))/package.json

@@ -71,14 +71,6 @@ test("a container that had stopped long before the upgrade from 0.6.0 has not se
   expect(watched.rows(5).join()).not.toContain("FAILING");
 });
 
-test("the file keeps everything that 0.6.0 reads after a downgrade", () => {
-  writeFileSync(path, released.state);
-  listOnce();
-  const inMilliseconds = released.state.replaceAll(/("idleSince":"[^.]+\.\d{3})\d+/g, "$1");
-  const exited = (text: string): unknown[] => (JSON.parse(text) as unknown[]).slice(0, 3);
-  expect(exited(readFileSync(path, "utf8"))).toMatchObject(exited(inMilliseconds));
-});
-
 test("a container's other variables and labels are not saved", () => {
   writeFileSync(path, released.state);
   listOnce({ Env: ["SERVICE_NAME=shop", "SERVICE_TOKEN=secret", "PASSWORD=secret"], Labels: { key: "secret" } });

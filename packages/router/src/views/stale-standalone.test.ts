@@ -53,7 +53,7 @@ test("it calls an app absent only while its lender confirms that the fleet has n
     return worker.subscribeAndRead("web", "endpoints").placement.result;
   };
   fleet.place("iad", "web");
-  // The lender runs 0.6.0, or has learned of routers that this worker has missed.
+  // The lender may have learned of routers that this worker has missed.
   expect(await resultAfter(BORROWED_MS)).toBe("unknown");
   first.isWholeFleet = true;
   expect(await resultAfter(1500)).toBe("absent");

@@ -102,11 +102,11 @@ test("a finished fleet needs nothing, unless the package is another build of its
     agentOf("iad-2", { installed: NEW, agent: DISABLED, registrar: DISABLED }),
   ];
   expect(plan(agents)).toEqual([]);
-  expect(plan(agents, packageOf("0.7.0", "rebuilt"))).toHaveLength(2);
+  expect(plan(agents, packageOf("0.8.0", "rebuilt"))).toHaveLength(2);
 });
 
 test("the direction follows from the installed and the running versions", () => {
-  const installed = agentOf("iad-1", { installed: NEW }, { readiness: { ready: true, version: "0.6.0" } });
+  const installed = agentOf("iad-1", { installed: NEW }, { readiness: { ready: true, version: "0.7.0" } });
   expect(directionOf([installed], NEW)).toBe("upgrade");
   expect(directionOf([installed, agentOf("iad-2")], OLD)).toBe("downgrade");
   expect(directionOf([agentOf("iad-1")], OLD)).toBe("replace");

@@ -26,12 +26,12 @@ test.each([
 });
 
 test("no release may be skipped by an installed package, a running agent or a skipped one", () => {
-  const stopped = agentOf("iad-1", { installed: packageOf("0.5.0"), agent: DISABLED });
-  const notRestarted = agentOf("iad-2", {}, { readiness: { ready: true, version: "0.5.0" } });
+  const stopped = agentOf("iad-1", { installed: packageOf("0.6.0"), agent: DISABLED });
+  const notRestarted = agentOf("iad-2", {}, { readiness: { ready: true, version: "0.6.0" } });
   const agents = [stopped, notRestarted, agentOf("iad-3")];
-  const clusters = clustersOf(agents, { name: "enrolled", readiness: { ready: true, version: "0.4.0" } });
+  const clusters = clustersOf(agents, { name: "enrolled", readiness: { ready: true, version: "0.5.0" } });
   expect(skippedRelease(agents, clusters, NEW)?.message).toMatch(
-    /iad-1 \(0.5.0\), iad-2 \(0.5.0\).* enrolled \(0.4.0\)$/,
+    /iad-1 \(0.6.0\), iad-2 \(0.6.0\).* enrolled \(0.5.0\)$/,
   );
   expect(skippedRelease(agents, clustersOf(agents), OLD)).toBeUndefined();
 });
@@ -68,11 +68,12 @@ test("running agents are not taken for failed ones because the workstation canno
 
 test("a downgrade names all that must be removed first", () => {
   const rejections = [{ address: "iad-1.internal", text: "iad.local.toml:1: unknown key later" }];
-  const error = combined([rejectedSettings(rejections, OLD), ignoredLocalApps(["db", "*-cache", "db"], OLD)]);
+  const older = packageOf("0.6.0");
+  const error = combined([rejectedSettings(rejections, older), ignoredLocalApps(["db", "*-cache", "db"], older)]);
   expect(error).toMatchObject({ code: "upgrade-refused" });
   expect(error?.message).toMatch(/iad-1.internal: iad.local.toml:1: unknown key later\n0.6.0 ignores local apps/);
   expect(error?.hint).toContain("`patina apps local remove '*-cache' db`");
   expect(
-    combined([rejectedSettings([], OLD), ignoredLocalApps([], OLD), ignoredLocalApps(["db"], NEW)]),
+    combined([rejectedSettings([], older), ignoredLocalApps([], older), ignoredLocalApps(["db"], OLD)]),
   ).toBeUndefined();
 });

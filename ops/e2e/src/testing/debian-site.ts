@@ -28,14 +28,16 @@ const DEBIAN_TOOLCHAIN = ["CC=/usr/bin/gcc", "CXX=/usr/bin/g++", `LD_LIBRARY_PAT
 
 /**
  * A script for the release step `deb`, without the tools that the other steps need. Releases before 0.6.0 name no exact
- * version of Node.js.
+ * version of Node.js, and those before 0.7.0 have no `pinnedNode`.
  */
 function packScript(release: Release): string {
-  return `import * as nodes from "./ops/dev/release/nodes.mjs";
+  return `import { mkdtempSync } from "node:fs";
+import * as nodes from "./ops/dev/release/nodes.mjs";
 import { layOutDebian, packDebian } from "./ops/dev/release/${release === "00e4f0f2" ? "packages" : "debian"}.mjs";
 import { packNpm } from "./ops/dev/release/packages.mjs";
 import { out } from "./ops/dev/release/run.mjs";
-const node = await nodes.prepareNode(nodes.PACKAGED_NODE?.version ?? "24");
+const node = nodes.pinnedNode?.(process.arch, mkdtempSync(out + "/pinned-") + "/node")
+  ?? await nodes.prepareNode(nodes.PACKAGED_NODE?.version ?? "24");
 packDebian(layOutDebian(packNpm(), node), 1, out);`;
 }
 

@@ -42,11 +42,11 @@ async function upgradedFleet(release: Release, ...names: string[]): Promise<Debi
   const site = await DebianSite.start(...names);
   const [released, present] = packages.map((file, n) => site.hosts.share(file, `${n}.deb`));
   const [onHost, onLaptop, once] = manualBlocks("operate/backups#Using a shared directory", "sh");
-  await site.laptop.run(`dpkg --install ${released}\n${onLaptop}${once}`, { env: { OPERATOR } });
+  await site.laptop.run(`apt-get install -y ${released}\n${onLaptop}${once}`, { env: { OPERATOR } });
   await site.laptop.run(`install --directory --mode 2770 --group patina-store /mnt/shared/next\n${MOUNT_NEXT_STORE}`);
   await site.run("patina fleet init iad --checkpoints file:///mnt/shared/patina");
   for (const name of names) {
-    await site.host(name).run(`dpkg --install ${released}\n${onHost}${MOUNT_NEXT_STORE}`);
+    await site.host(name).run(`apt-get install -y ${released}\n${onHost}${MOUNT_NEXT_STORE}`);
     await site.run(`patina fleet add ${name.replace(/-\d$/, "")} ${name} --address ${name}.internal
       ssh root@${name}.internal 'umask 077; patina join -' <${name}.machine`);
   }

@@ -61,7 +61,7 @@ export class UpgradeSite {
     const [released = "", present = ""] = await Promise.all(files.map(async (it) => copy(site.hosts.share(it))));
     const [onHost = "", onLaptop, once] = manualBlocks("operate/backups#Using a shared directory", "sh");
     await site.laptop.run(`${onLaptop}${once}`, { env: { OPERATOR } });
-    await site.run(`sudo dpkg --install ${released}
+    await site.run(`sudo apt-get install -y ./${released}
       patina fleet init --region iad ${hasRouters ? "" : "--standalone"} --checkpoints file://${STORE} --dns 8600 --register '--services /etc/patina/services'`);
     for (const name of HOSTS) {
       await site.host(name).run(onHost);

@@ -1,11 +1,12 @@
 /** What keeps an upgrade or a downgrade from going on. */
-import { must } from "@patina/base";
+import { AppError, must } from "@patina/base";
 import { expect, test } from "vitest";
 import { agentOf, clustersOf, CRASHING, DISABLED, NEW, OLD, packageOf } from "../../../testing/upgrade-states.js";
 import { type Agent, type Member, turnsFor } from "./plan.js";
 import {
   areNeighbours,
   combined,
+  failedCheckpoint,
   ignoredLocalApps,
   lastHealthyAgent,
   rejectedSettings,
@@ -34,6 +35,18 @@ test("no release may be skipped by an installed package, a running agent or a sk
     /iad-1 \(0.6.0\), iad-2 \(0.6.0\).* enrolled \(0.5.0\)$/,
   );
   expect(skippedRelease(agents, clustersOf(agents), OLD)).toBeUndefined();
+});
+
+test.each([
+  ["0.7.0", "store-failed", "the database is damaged: rows of t do not add up to its digest", true],
+  ["0.7.0", "divergence", "no checkpoint is taken: member 1 has the same versions but different rows", true],
+  ["0.7.0", "store-failed", "the database is damaged: page 3 is never used", false],
+  ["0.8.0", "divergence", "no checkpoint is taken: member 1 has the same versions but different rows", false],
+] as const)("at %s, a checkpoint fails with %s (%s); equal keys are named: %s", (version, code, message, isNamed) => {
+  const [cluster] = clustersOf([agentOf("iad-1", {}, { readiness: { ready: true, version } })]);
+  const error = failedCheckpoint(must(cluster, "a cluster"), new AppError(code, message));
+  expect([error.code, error.message.includes("equal keys")]).toEqual([code, isNamed]);
+  expect(error.hint).toContain("`--without-checkpoint iad`");
 });
 
 test("a restore in any cluster is an obstacle", () => {

@@ -51,6 +51,30 @@ export function unfinishedRestore(clusters: readonly ClusterState[]): AppError |
   );
 }
 
+/** The first release in which equal keys, such as 1 and 1.0, damage no table. */
+const FIRST_WITH_KEY_REPAIR = "0.8.0";
+
+/** Explains a checkpoint's failure. The error keeps its code. */
+export function failedCheckpoint({ cluster, members }: ClusterState, cause: AppError): AppError {
+  const { code, message, hint = "" } = cause;
+  const failure = `the checkpoint of ${cluster} failed: ${message}`;
+  const flag = `\`--without-checkpoint ${cluster}\``;
+  const isDigestWrong = code === "divergence" || (code === "store-failed" && message.includes("add up to its digest"));
+  const lacksRepair = members.some(
+    ({ readiness }) => !isAtLeast(readiness?.version ?? FIRST_WITH_KEY_REPAIR, FIRST_WITH_KEY_REPAIR),
+  );
+  if (!isDigestWrong || !lacksRepair)
+    return new AppError(code, failure, {
+      cause,
+      hint: `${hint} This run has changed no host. To upgrade without this checkpoint, add ${flag}.`.trim(),
+    });
+  const damage = `Releases before ${FIRST_WITH_KEY_REPAIR} damage a table in this way if it gets equal keys, such as 1 and 1.0, or keys that differ only under their column's collation`;
+  return new AppError(code, `${failure}. ${damage}`, {
+    cause,
+    hint: `This run has changed no host. Upgraded agents repair that damage, and save each row that they discard, so run the command again with ${flag}. If no table can have such keys, the cause is another one. ${hint}`.trim(),
+  });
+}
+
 /** `turns` are a cluster's next turns, in order. An agent that an earlier turn has waited for counts as ready. */
 export function lastHealthyAgent(turns: readonly Turn[], cluster: ClusterState): AppError | undefined {
   const ready = new Set(cluster.members.filter(isReady).map(({ name }) => name));

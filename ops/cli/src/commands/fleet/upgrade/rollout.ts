@@ -25,7 +25,7 @@ import {
   whyUnready,
   workFor,
 } from "./plan.js";
-import { lastHealthyAgent, unfinishedRestore } from "./refusals.js";
+import { failedCheckpoint, lastHealthyAgent, unfinishedRestore } from "./refusals.js";
 import { type Cluster, CONNECTIONS_MAX, observeAgent, observeCluster, type Site } from "./survey.js";
 
 /** Each look at a starting unit is an SSH login. */
@@ -37,14 +37,19 @@ const OPTIONAL_CHECKPOINT_MS = 60_000;
 
 export type CheckpointOutcome = { readonly cluster: string } & ({ readonly id: string } | { readonly error: string });
 
-/** Returns why no checkpoint of the cluster can be attempted, if so. */
-export function whyNoCheckpoint({ fittest, lacksStore }: Cluster): string | undefined {
+/** Returns why no checkpoint of the cluster is attempted, if so. `waived` lists the clusters that need none. */
+export function whyNoCheckpoint(
+  { cluster, fittest, lacksStore }: Cluster,
+  waived: readonly string[] = [],
+): string | undefined {
+  if (waived.includes(cluster)) return "--without-checkpoint names it";
   if (fittest === undefined) return "none of its agents is ready";
   return lacksStore ? "it has no checkpoint store" : undefined;
 }
 
 /** Only an upgrade throws if the checkpoint fails, because broken checkpoints may be the reason for going back. */
-export async function takeCheckpoint({ cluster, fittest }: Cluster, direction: Direction): Promise<CheckpointOutcome> {
+export async function takeCheckpoint(state: Cluster, direction: Direction): Promise<CheckpointOutcome> {
+  const { cluster, fittest } = state;
   const timeoutMs = direction === "upgrade" ? UPLOAD_MS_MAX : OPTIONAL_CHECKPOINT_MS;
   note(`${cluster}: taking a checkpoint`);
   try {
@@ -52,12 +57,8 @@ export async function takeCheckpoint({ cluster, fittest }: Cluster, direction: D
     note(`${cluster}: took ${id}`);
     return { cluster, id };
   } catch (cause) {
-    const { code, message, hint = "" } = asAppError(cause);
-    if (direction === "upgrade")
-      throw new AppError(code, `the checkpoint of ${cluster} failed: ${message}`, {
-        cause,
-        hint: `${hint} This run has changed no host.`.trim(),
-      });
+    const { message } = asAppError(cause);
+    if (direction === "upgrade") throw failedCheckpoint(state, asAppError(cause));
     note(`${pc.yellow("warning")} Going on, although the checkpoint of ${cluster} failed: ${message}`);
     return { cluster, error: message };
   }

@@ -65,6 +65,7 @@ interface UpgradeFlags extends DestructiveFlags {
   readonly dir: string;
   readonly sshUser: string;
   readonly skip?: readonly string[];
+  readonly withoutCheckpoint?: readonly string[];
   readonly wait: number;
   readonly output: OutputFormat;
 }
@@ -96,6 +97,11 @@ export function addUpgrade(fleet: Command): void {
         .default("root"),
     )
     .option("--skip <agent>", "leave this agent's host unchanged (repeatable)", collect)
+    .option(
+      "--without-checkpoint <cluster>",
+      "take no checkpoint of this region, or of global, first (repeatable)",
+      collect,
+    )
     .addOption(
       new Option("--wait <time>", "how long each agent and registrar may take to become ready")
         .argParser(parseWait)
@@ -115,6 +121,7 @@ async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   const target = readPatinaPackage(path);
   const dir = new FleetDir(flags.dir);
   const hosts = dir.read().machines;
+  assertClustersAreListed(hosts, flags);
   const site: Site = { fleet: dir.agents(), hosts, excluded: excludedHosts(hosts, flags), user: flags.sshUser, target };
   setTargetFleet(resolve(flags.dir));
   useCaller(site.fleet, process.env);
@@ -134,6 +141,15 @@ async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   }
   report(run, progress);
   conclude(run);
+}
+
+function assertClustersAreListed(hosts: readonly FleetHost[], { withoutCheckpoint = [], dir }: UpgradeFlags): void {
+  const clusters = [...new Set(hosts.map(({ cluster }) => cluster))];
+  const unknown = withoutCheckpoint.filter((name) => !clusters.includes(name));
+  if (unknown.length === 0) return;
+  throw new AppError("bad-request", `--without-checkpoint: ${dir} lists no agent of ${shortList(unknown)}`, {
+    hint: "`patina fleet list` shows each agent's cluster.",
+  });
 }
 
 /** A host has one package, so all its agents are skipped together. */
@@ -187,7 +203,7 @@ function subjectOf({ direction, site: { target } }: Run): string {
 function planOf(run: Run): string[] {
   const { survey, turns } = run;
   const checkpoints = changedClusters(run).map((it) => {
-    const obstacle = whyNoCheckpoint(it);
+    const obstacle = whyNoCheckpoint(it, run.flags.withoutCheckpoint);
     return obstacle === undefined
       ? `take a checkpoint of ${it.cluster}`
       : `take no checkpoint of ${it.cluster}, because ${obstacle}`;
@@ -225,7 +241,8 @@ async function recorded(run: Run, work: () => Promise<void>): Promise<void> {
 async function carryOut(run: Run, { checkpoints, outcomes }: Progress): Promise<void> {
   const { site, turns, direction, flags } = run;
   for (const cluster of changedClusters(run))
-    if (whyNoCheckpoint(cluster) === undefined) checkpoints.push(await takeCheckpoint(cluster, direction));
+    if (whyNoCheckpoint(cluster, flags.withoutCheckpoint) === undefined)
+      checkpoints.push(await takeCheckpoint(cluster, direction));
   const ready: ReadyUnit[] = [];
   for (const [at, turn] of turns.entries()) {
     const stopAt = ({ cluster, name }: FleetHost, cause: unknown): AppError => {

@@ -91,7 +91,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "blocked-restore": "An agent has not restarted for a restore, because its start would fail.",
     "left-behind": "An agent's peers have switched to restored data, but the agent cannot read that restore in its store.",
     "unstarted-restore": "A restore has been committed, but no agent is running to apply it.",
-    "salvaged-rows": "An agent has saved rows to a file, because a restore would have lost them.",
+    "salvaged-rows": "An agent has saved rows to a file, because a restore or a repair would have lost them.",
     "rolled-back-rows": "An agent has saved the rows that your rollback reverted.",
     "reverted-leases": "A rollback has reverted leased rows, and their holder has not written them again.",
   },

@@ -93,3 +93,4 @@ export {
 export { S3_LIMITS } from "./store/open-store.js";
 export { oldestKeptGeneration } from "./salvage/leases.js";
 export { isOutage } from "@patina/checkpoint";
+export { salvageRowsOfKeyRepair } from "./salvage/repaired-keys.js";

@@ -12,7 +12,14 @@
  */
 import type { DataDir } from "@patina/data-dir";
 import type { LiveQueriesHost } from "@patina/queries";
-import { aliveIn, Checkpoints, checkForOldDisk, keepFleetIdentityRecorded, startCheckpoints } from "@patina/backup";
+import {
+  aliveIn,
+  Checkpoints,
+  checkForOldDisk,
+  salvageRowsOfKeyRepair,
+  keepFleetIdentityRecorded,
+  startCheckpoints,
+} from "@patina/backup";
 import type { CleanupStack } from "@patina/system";
 import { createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";
@@ -114,6 +121,7 @@ async function openWritableDatabase(
   const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
   const database = openDatabase({ config, schemaFiles, dataDir, blackBox, generation });
   closing.add(() => database.close());
+  salvageRowsOfKeyRepair(database, config.node_dir);
   // Before the first write, compare the database with the checkpoints in the object store (`objects`), in case the disk
   // was reset to an older state.
   if (objects !== undefined) await checkForOldDisk(database, objects, restoreCheck.whyUnread);

@@ -30,6 +30,9 @@ import { newNodeId } from "@patina/system";
 import { removeGently } from "../remove-gently.js";
 import { type RevokedHost, tipOf, TrustedChainSearch } from "./trust.js";
 
+/** The releases whose deltas can have the digest of a table that equal keys have damaged. */
+const DAMAGED_BY_EQUAL_KEYS = /^0\.[0-7]\./;
+
 /**
  * Applies the deltas to the base in `imagePath`, and checks the digest at each step. The database joins
  * `newGeneration` if that is given, and otherwise keeps the backup's generation.
@@ -52,7 +55,12 @@ export function applyAndVerifyChain(
       cluster: base.cluster,
       digest: base.digest,
       isScrubbed: base.scrubbed === true && !isTest,
-      deltas: deltas.map(({ path, manifest: { digest, schema } }) => ({ path, digest, schemaSql: schema.sql })),
+      deltas: deltas.map(({ path, manifest: { digest, schema, app, tables } }) => ({
+        path,
+        digest,
+        schemaSql: schema.sql,
+        earlierTables: DAMAGED_BY_EQUAL_KEYS.test(app) ? tables : undefined,
+      })),
       generation: newGeneration?.generation ?? base.generation,
       ...(newGeneration === undefined ? {} : { floor: BigInt(newGeneration.floor) }),
     });

@@ -7,6 +7,7 @@
  *   NODE_DIR.replaced-by-…-N/salvage.late.ndjson        those of them that this agent acknowledged after the commit
  *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
  *   NODE_DIR/salvage.leased.ndjson                      leased rows that did not fit the restored database
+ *   NODE_DIR/salvage.equal-keys-ID.ndjson               rows that the repair of a table with equal keys removed
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";

@@ -42,7 +42,7 @@ export class DeltaParents {
     // Replicas have diverged if they have the same transactions but different rows. A base that was taken before the
     // divergence was found may contain the wrong rows, so no further delta may build on that base.
     const hasDivergedSinceBase = !divergence.allowsDeltaOnBaseFrom(baseTakenAtMs);
-    if (hasDivergedSinceBase) return undefined;
+    if (hasDivergedSinceBase || database.keyRepair.needsBase) return undefined;
     const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));
     if (id === undefined) return undefined;
     if (this.#cachedParent?.id === id) return this.#cachedParent;

@@ -4,7 +4,7 @@
  * are transferred as SQL literals, which preserve their types.
  */
 import type { PatinaClient } from "@patina/api";
-import { quoteName, type TableSchema } from "@patina/database";
+import { keyEquals, keyOrder, keyRange, quoteName, type TableSchema } from "@patina/database";
 import type { Database } from "@patina/sqlite";
 
 const KEYS_PER_PAGE = 1000;
@@ -17,21 +17,22 @@ export async function prune(
   mode: "count" | "delete",
 ): Promise<number> {
   const name = quoteName(table.name);
-  const key = table.key.map(quoteName).join(", ");
-  // This expression gives a single text with the whole key, such as `'web', 3`.
-  const keyAsLiteral = table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ");
-  const isAbsentInCorrosion = (literal: string): boolean =>
-    corrosion.prepare(`SELECT 1 FROM ${name} WHERE (${key}) = (${literal})`).get() === undefined;
+  const { key } = table;
+  const keyAsLiterals = key.map((column) => `quote(${quoteName(column)})`).join(", ");
+  const valuesOf = (literals: readonly unknown[]) => ({ valueFor: (_: string, i: number) => String(literals[i]) });
+  const isAbsentInCorrosion = (literals: readonly unknown[]): boolean =>
+    corrosion.prepare(`SELECT 1 FROM ${name} WHERE ${keyEquals(key, valuesOf(literals))}`).get() === undefined;
   let count = 0;
   let whereAfterLastPage = "";
   for (;;) {
-    const sql = `SELECT ${keyAsLiteral} FROM ${name} ${whereAfterLastPage} ORDER BY ${key} LIMIT ${KEYS_PER_PAGE}`;
-    const page = (await client.query(sql)).rows.map(String);
-    if (page.length === 0) return count;
+    const sql = `SELECT ${keyAsLiterals} FROM ${name} ${whereAfterLastPage} ORDER BY ${keyOrder(key)} LIMIT ${KEYS_PER_PAGE}`;
+    const { rows: page } = await client.query(sql);
+    const last = page.at(-1);
+    if (last === undefined) return count;
     const keysToDelete = page.filter(isAbsentInCorrosion);
     if (mode === "delete" && keysToDelete.length > 0)
-      await client.transact(keysToDelete.map((literal) => `DELETE FROM ${name} WHERE (${key}) = (${literal})`));
+      await client.transact(keysToDelete.map((it) => `DELETE FROM ${name} WHERE ${keyEquals(key, valuesOf(it))}`));
     count += keysToDelete.length;
-    whereAfterLastPage = `WHERE (${key}) > (${page.at(-1)})`;
+    whereAfterLastPage = `WHERE ${keyRange(key, ">", valuesOf(last))}`;
   }
 }

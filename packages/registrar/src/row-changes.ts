@@ -11,7 +11,7 @@ export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** A schema from the first release lacks these columns. */
 const OPTIONAL_COLUMNS = ["tags", "meta"];
-const DELETE = "DELETE FROM machines WHERE id = ? AND worker = ?";
+const DELETE = "DELETE FROM machines WHERE id = ? COLLATE BINARY AND worker = ?";
 
 export interface Change {
   readonly id: string;

@@ -7,7 +7,7 @@
  * 3. "Partial": as many shortened rows as fit. The rest are only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
-import { quoteName, type ReplicatedDatabase } from "@patina/database";
+import { encodeKey, keyEquals, keyIdentity, quoteName, type ReplicatedDatabase } from "@patina/database";
 import {
   estimateRowBytes,
   fromWhereAppSql,
@@ -128,8 +128,7 @@ export class AppRows {
     const group = this.#groups.find((it) => it.table === table);
     if (group === undefined) return true; // The table holds no machines.
     this.#cachedList = undefined;
-    const byKey = group.key.map((name) => ` AND ${quoteName(name)} = ?`).join("");
-    const sql = selectAppRows(this.#database, group, this.isShortened) + byKey;
+    const sql = `${selectAppRows(this.#database, group, this.isShortened)} AND ${keyEquals(group.key)}`;
     const [values] = this.#database.read(sql, [this.#app, ...key]);
     if (values === undefined) {
       this.#delete(idOf(table, key));
@@ -209,7 +208,7 @@ export class AppRows {
 export function idOf(table: string, key: readonly SqlValue[]): string {
   const [first] = key;
   if (key.length === 1 && typeof first === "string") return `${table}\0${first}`;
-  return `${table}\0\0${JSON.stringify(key.map((value) => [typeof value, valueToJson(value)]))}`;
+  return `${table}\0\0${Buffer.from(keyIdentity(encodeKey(key))).toString("latin1")}`;
 }
 
 /** Selects each row's columns, followed by its key. For example: `SELECT *, "id" FROM "machines" WHERE "app" = ?`. */

@@ -5,7 +5,15 @@
  * how many machines follow it, and has a token for the next page.
  */
 import { AppError, sizeOfValue, type SqlValue, valueToJson } from "@patina/base";
-import { decodeKey, encodeKey, quoteName, type ReplicatedDatabase } from "@patina/database";
+import {
+  decodeKey,
+  encodeKey,
+  keyEquals,
+  keyOrder,
+  keyRange,
+  quoteName,
+  type ReplicatedDatabase,
+} from "@patina/database";
 
 export type Instance = Readonly<Record<string, unknown>>;
 
@@ -106,7 +114,7 @@ function readGroup(
   // The next page resumes after a key, so this page has to be read again in key order.
   // Only the keys are sorted, since the rows may be large. One extra key shows whether any rows remain.
   const keyColumns = group.key.map(quoteName).join();
-  const keysSql = `SELECT ${keyColumns} ${sql} ORDER BY ${keyColumns} ${LIMIT}`;
+  const keysSql = `SELECT ${keyColumns} ${sql} ORDER BY ${keyOrder(group.key)} ${LIMIT}`;
   const keys = database.read(keysSql, [...params, BigInt(room.rows + 1)]);
   const rowByKeySql = selectByKey(group.table, group.key);
   function* inOrder(): Iterable<readonly SqlValue[]> {
@@ -122,8 +130,7 @@ function clausesForRowsAfter(
   app: string,
   from: readonly SqlValue[],
 ): { readonly sql: string; readonly params: SqlValue[] } {
-  const after =
-    from.length === 0 ? "" : ` AND (${key.map(quoteName).join(", ")}) > (${from.map(() => "?").join(", ")})`;
+  const after = from.length === 0 ? "" : ` AND ${keyRange(key, ">")}`;
   return { sql: `${fromWhereAppSql(database, table)} AND ${where}${after}`, params: [app, ...from] };
 }
 
@@ -146,7 +153,7 @@ function fillPage({ key, columns }: Group, candidates: Iterable<readonly SqlValu
 }
 
 function selectByKey(table: string, key: readonly string[], selected = "*"): string {
-  return `SELECT ${selected} FROM ${quoteName(table)} WHERE (${key.map(quoteName).join()}) = (${key.map(() => "?").join()})`;
+  return `SELECT ${selected} FROM ${quoteName(table)} WHERE ${keyEquals(key)}`;
 }
 
 function countRemaining(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {

@@ -13,7 +13,7 @@ import { API, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
 import { isUnfinished, type MachineAt } from "@patina/moves";
-import { quoteName, rowsTable } from "@patina/database";
+import { keyEquals, quoteName, rowsTable } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { appOf, assertMovable } from "./step-checks.js";
@@ -69,7 +69,10 @@ function readMachine(database: AgentDatabase, table: string, id: string): Machin
   const values = database.readObject(table, { id })?.values;
   const noteValues = database.readObject(MOVES, { tbl: table, id })?.values;
   // `rowsTable` names the internal table that stores the rows. `_patina_hlc` is the timestamp of a row's last write.
-  const [[hlc] = []] = database.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
+  const [[hlc] = []] = database.read(
+    `SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE ${keyEquals(["id"])}`,
+    [id],
+  );
   return {
     region: database.cluster.name,
     row: values && toJson(values),

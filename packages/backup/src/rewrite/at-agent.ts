@@ -105,6 +105,8 @@ function valuesOf(columns: readonly string[], base64: string): Record<string, Sq
 /** Whether the row already has the wanted values, for example because an earlier attempt wrote them. */
 function hasWantedState(agent: Agent, table: TableSchema, { values, deleted }: RowWrite): boolean {
   const found = agent.object(table.name, Object.fromEntries(table.key.map((name) => [name, values[name] ?? null])));
-  const currentValues = found && Object.keys(values).map((name) => found.values[name] ?? null);
+  // The key is not compared, because the row may have it in another spelling, such as 1 for 1.0.
+  const currentValues =
+    found && Object.keys(values).map((name) => (table.key.includes(name) ? values : found.values)[name] ?? null);
   return isSameRow(deleted === true ? undefined : Object.values(values), currentValues);
 }

@@ -5,7 +5,15 @@
  */
 import { type ChangedRow, hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { describedStateOf, weightOf, WORKER_COLUMN } from "@patina/endpoints";
-import { encodeKey, quoteName, rowsTable, type ReplicatedDatabase } from "@patina/database";
+import {
+  encodeKey,
+  keyEquals,
+  keyOrder,
+  keyRange,
+  quoteName,
+  rowsTable,
+  type ReplicatedDatabase,
+} from "@patina/database";
 import { BatchSql } from "./batch-sql.js";
 import type { RowObservation } from "./journal.js";
 
@@ -110,23 +118,24 @@ function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: s
   ];
   // A column that the table lacks is selected as NULL, so that every table gives the same layout.
   const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
-  const key = database.apps.keyColumns(table).map(quoteName);
+  const key = database.apps.keyColumns(table);
   const from = quoteName(rowsTable(table));
   const placeholders = key.map(() => "?").join();
   // With a bare parameter as the limit, SQLite would recompile the statement on every run.
   const page = (where: string): string =>
-    `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ? + 0`;
+    `SELECT _patina_hlc, ${cells}, ${key.map(quoteName).join()} FROM ${from} ${where} ORDER BY ${keyOrder(key)} LIMIT ? + 0`;
   // These names are reserved, so they cannot clash with the user's.
-  const wantedKey = key.map((_, index) => `_patina_key${index}`).join();
+  const wantedColumn = (_: string, index: number): string => `_patina_key${index}`;
+  const wantedKey = key.map(wantedColumn).join();
   const byKeySql = (values: string): string => `WITH _patina_wanted (_patina_position, ${wantedKey}) AS (${values})
     SELECT _patina_hlc, ${cells}, _patina_position
-    FROM _patina_wanted CROSS JOIN ${from} ON (${key.join()}) = (${wantedKey})`;
+    FROM _patina_wanted CROSS JOIN ${from} ON ${keyEquals(key, { valueFor: wantedColumn })}`;
   return {
     keyLength: key.length,
     first: page(""),
-    after: page(`WHERE (${key.join()}) > (${placeholders})`),
+    after: page(`WHERE ${keyRange(key, ">")}`),
     byKey: new BatchSql((position) => `${position}, ${placeholders}`, byKeySql),
-    shape: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE (${key.join()}) = (${placeholders})`,
+    shape: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE ${keyEquals(key)}`,
   };
 }
 

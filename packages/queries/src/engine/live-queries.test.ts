@@ -27,6 +27,7 @@ CREATE TABLE "net ports" (
   PRIMARY KEY (port, host)
 );
 CREATE TABLE labels (name TEXT NOT NULL PRIMARY KEY, value TEXT);
+CREATE TABLE names (name TEXT COLLATE NOCASE NOT NULL, kind TEXT, PRIMARY KEY (name COLLATE BINARY));
 CREATE VIEW busy AS SELECT id FROM machines WHERE cpus > 1;
 `;
 
@@ -43,7 +44,7 @@ function start(limits: Partial<LiveQueriesLimits> = {}): void {
 
 beforeEach(() => start());
 afterEach(() => {
-  for (const table of ["machines", '"net ports"', "labels"]) write(`DELETE FROM ${table}`);
+  for (const table of ["machines", '"net ports"', "labels", "names"]) write(`DELETE FROM ${table}`);
 });
 afterAll(() => {
   for (const part of [local, db, database]) part.close();
@@ -338,4 +339,11 @@ test("a schema change ends the queries whose columns it alters, and gives a chan
   expect([...local.ended]).toMatchObject([[query.id, { code: "subscription-unknown" }]]);
   expect([other.changes, view.rows()]).toEqual([2, ['["a"]', '["b"]']]);
   expect((await local.follow("SELECT * FROM labels")).rows()).toEqual(['["a","v","red"]', '["b","v","red"]']);
+});
+
+test("rows whose keys are equal only under their column's collation change separately", async () => {
+  write("INSERT INTO names VALUES ('WEB', 'other'), ('web', 'app')");
+  await local.follow("SELECT name FROM names WHERE kind = 'app'");
+  expect(await after("INSERT INTO names VALUES ('wEB', 'app')")).toMatchObject([["insert", 2, ["wEB"], 1]]);
+  expect(await after("DELETE FROM names WHERE name = 'web' COLLATE BINARY")).toMatchObject([["delete", 1, ["web"], 2]]);
 });

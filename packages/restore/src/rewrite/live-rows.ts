@@ -7,7 +7,7 @@
 import { type PatinaClient } from "@patina/api/client";
 import type { Present } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
-import { type TableSchema, quoteName, rowsTable, encodeKey } from "@patina/database";
+import { type TableSchema, quoteName, rowsTable, encodeKey, keyEquals } from "@patina/database";
 import { select } from "./exact-query.js";
 
 export type Key = readonly SqlValue[];
@@ -22,7 +22,7 @@ export async function presentRows(client: PatinaClient, table: TableSchema, keys
   // position in `keys`, and the rest are the key's parts.
   // For two ids: (VALUES (0,?),(1,?)) AS k CROSS JOIN … AS t ON t.id = k.column2
   const keyTuples = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
-  const matches = table.key.map((name, i) => `t.${quoteName(name)} = k.column${i + 2}`).join(" AND ");
+  const matches = keyEquals(table.key, { alias: "t", valueFor: (_, i) => `k.column${i + 2}` });
   const rows = await select(
     client,
     ["k.column1", "_patina_hlc", "_patina_epoch", ...columnsOf(table).map((name) => `t.${quoteName(name)}`)],

@@ -29,6 +29,8 @@ export function createRowConverter(scratchDb: Database, table: TableSchema): Con
   const clear = scratchDb.prepare(`DELETE FROM ${name}`);
   return (oldValues, present) => {
     const values = columns.map((column, i) => {
+      // A write cannot change how a key is spelled, as from 1 to 1.0.
+      if (column.isKey && present.values !== undefined) return present.values[i] ?? null;
       if (Object.hasOwn(oldValues, column.name)) return oldValues[column.name] ?? null;
       return present.values === undefined ? column.defaultValue : (present.values[i] ?? null);
     });

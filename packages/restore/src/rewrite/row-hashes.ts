@@ -5,7 +5,7 @@
  */
 import { type PatinaClient } from "@patina/api/client";
 import type { SqlValue } from "@patina/base";
-import { type TableSchema, quoteName } from "@patina/database";
+import { type TableSchema, keyOrder, keyRange, quoteName } from "@patina/database";
 import { select } from "./exact-query.js";
 import { type Key, tableWithTimestamps } from "./live-rows.js";
 
@@ -30,7 +30,7 @@ export async function* hashPages(
   let after: Key | undefined;
   do {
     // Find the page's last key. If less than a full page remains, `upTo` is undefined, and the range is open-ended.
-    const lastKeyClause = `ORDER BY ${key.join()} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
+    const lastKeyClause = `ORDER BY ${keyOrder(table.key)} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
     const [upTo] = await select(client, key, `${rowsIn(table, { after })} AND ${where} ${lastKeyClause}`, after ?? []);
     const range = { after, upTo };
     const hashesQuery = `(SELECT json_group_array(${HASH}) AS hashes FROM ${rowsIn(table, range)} AND ${where})`;
@@ -53,10 +53,8 @@ export async function keysWithHashes(
 
 /** Builds, for example, `machines WHERE (id) > (?) AND (id) <= (?)`. `paramsOf` supplies the placeholders' values. */
 function rowsIn(table: TableSchema, { after, upTo }: KeyRange): string {
-  const key = table.key.map(quoteName).join();
-  const values = table.key.map(() => "?").join();
-  const lowerBound = after === undefined ? "1" : `(${key}) > (${values})`;
-  const upperBound = upTo === undefined ? "1" : `(${key}) <= (${values})`;
+  const lowerBound = after === undefined ? "1" : keyRange(table.key, ">");
+  const upperBound = upTo === undefined ? "1" : keyRange(table.key, "<=");
   return `${tableWithTimestamps(table)} WHERE ${lowerBound} AND ${upperBound}`;
 }
 

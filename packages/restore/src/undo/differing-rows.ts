@@ -10,7 +10,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import type { Bounds } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
-import { quoteName, sqlError } from "@patina/database";
+import { keyEquals, keyOrder, quoteName, sqlError } from "@patina/database";
 import type { Database } from "@patina/sqlite";
 import type { WantedRow } from "../rewrite/compare.js";
 import { columnsOf, tableWithTimestamps } from "../rewrite/live-rows.js";
@@ -94,11 +94,10 @@ function hashesOnlyInRegion(db: Database, selected: SelectedTable): [page: numbe
  * Step 4: yields the checkpoint's row for each differing key. `values` is undefined if the checkpoint lacks the row.
  */
 function* checkpointRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
-  const key = table.key.map(quoteName);
-  const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);
+  const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${keyOrder(table.key)}`);
   const selectRow = db.prepare<SqlValue[], Record<string, SqlValue>>(
     `SELECT _patina_hlc, ${columnsOf(pastTable).map(quoteName).join()} FROM ${tableWithTimestamps(table)}
-     WHERE ${key.map((name) => `${name} = ?`).join(" AND ")}`,
+     WHERE ${keyEquals(table.key)}`,
   );
   selectRow.safeIntegers(true);
   for (const differingKey of keys.raw().safeIntegers(true).iterate()) {

@@ -9,7 +9,7 @@
  * - the queries that read `machines` without any equality.
  */
 import type { SqlValue } from "@patina/base";
-import { quoteName } from "@patina/database/threads";
+import { keyEquals, quoteName } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { bucketOf, type Equalities } from "../plan/equalities.js";
 import { keyText } from "../value-text.js";
@@ -110,6 +110,5 @@ export class QueryIndex<Query> {
 }
 
 function probeSql({ table, key }: TableUse<unknown>, { columns }: Equalities): string {
-  const keyCondition = key.map((column) => `${quoteName(column)} = ?`).join(" AND ");
-  return `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)} WHERE ${keyCondition}`;
+  return `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)} WHERE ${keyEquals(key)}`;
 }

@@ -4,10 +4,10 @@
  * combination of rows that the FROM clause yields, written as their primary keys.
  *
  *   SELECT app, count(*) FROM machines m GROUP BY app                       the user's query
- *   SELECT "m"."id", (app) FROM machines m WHERE "m"."id" = @k0             the match of one machine, with its group
+ *   SELECT "m"."id", (app) FROM machines m WHERE "m"."id" = @k0 …           the match of one machine, with its group
  *   SELECT app, count(*), (app) FROM … WHERE (app) IS @k0 … GROUP BY app    the result row of one group
  */
-import { quoteName } from "@patina/database/threads";
+import { keyEquals, quoteName } from "@patina/database/threads";
 import { TICK } from "../sql-functions.js";
 import type { SelectParts, Source, Tokens } from "./select-parts.js";
 
@@ -44,7 +44,7 @@ export class KeyedSql {
 
   /** The conditions for the row of this table whose key is in `@k0`, `@k1`, … */
   keyConditions(source: Source): string[] {
-    const conditions = keyColumns(source).map((column, i) => `${column} = @k${i}`);
+    const conditions = [keyEquals(source.table.key, { alias: source.alias, valueFor: (_, i) => `@k${i}` })];
     // Without a join, the key selects at most one row, which needs no deadline.
     return this.#query.sources.length > 1 ? [...conditions, ...this.#deadlineChecks()] : conditions;
   }

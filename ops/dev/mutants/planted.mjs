@@ -13,6 +13,7 @@ import { PLANTED_GUARANTEES } from "./planted-guarantees.mjs";
 import { PLANTED_DEMOTIONS, PLANTED_FAILOVERS, PLANTED_HOSTS } from "./planted-hosts.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
+import { PLANTED_KEYS } from "./planted-keys.mjs";
 import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
 import { PLANTED_MOVES } from "./planted-moves.mjs";
 import { PLANTED_ROUTER } from "./planted-router.mjs";
@@ -42,6 +43,7 @@ export const PLANTED = [
   ...PLANTED_ADMISSION,
   ...PLANTED_CERTIFICATES,
   ...PLANTED_CLOCKS,
+  ...PLANTED_KEYS,
   ...PLANTED_YEAR,
   ...PLANTED_BAD_ITEMS,
   ...PLANTED_CHECKPOINTS,

@@ -1,4 +1,5 @@
 /** Real agents of release 0.7.0 are damaged by equal keys and then upgraded, or run beside today's without damage. */
+import { asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, needsRelease, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
@@ -54,7 +55,7 @@ test(
     // `patina fleet upgrade` recognises the damage by these two errors.
     const refusal = await first.client
       .call(API.createCheckpoint, {})
-      .then(String, (error: Error & { code: string }) => `${error.code} ${error.message}`);
+      .then(String, (thrown: unknown) => `${asAppError(thrown).code} ${messageOf(thrown)}`);
     expect(refusal).toMatch(/^divergence|^store-failed .*add up to its digest/);
 
     fleet.upgradeCommand();

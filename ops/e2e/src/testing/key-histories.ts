@@ -1,4 +1,5 @@
 /** Random writes of equal keys on three databases, each of which can run the present library or that of release 0.7.0. */
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +8,6 @@ import { type Change, must, Rng, type SqlValue, type Write } from "@patina/base"
 import * as present from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { buildRelease, CHECKOUT } from "@patina/testkit";
-import { expect } from "vitest";
 
 /** The last release that equal keys could damage. */
 export const DAMAGEABLE_RELEASE = "e1dc80935";
@@ -132,7 +132,7 @@ export class KeyHistory {
     if (replica.database.apps.keyColumns(table).length === 0) return { keys: [] };
     const write = this.#randomWrite(replica, table);
     const outcome = write && replica.database.commit([write], 1000 + this.#writes)[0];
-    if (outcome?.ok === false) expect(outcome.error.code, outcome.error.message).toMatch(REFUSALS);
+    if (outcome?.ok === false) assert.match(outcome.error.code, REFUSALS, outcome.error);
     if (outcome?.ok !== true || outcome.change === undefined) return { keys: [] };
     this.#changes.push(outcome.change);
     const keys = outcome.rows.map(({ key }) => `${table} ${present.keyIdentity(present.encodeKey(key)).join()}`);
@@ -150,7 +150,8 @@ export class KeyHistory {
       ...(table === "plain" && replica !== this.replicas[2] && rng.chance(0.5) && { extra: `e${this.#writes}` }),
     });
     const several = <T>(one: () => T): T[] => Array.from({ length: 1 + rng.below(3) }, one);
-    if (table === "owned" && rng.chance(0.3)) return { kind: "handoffs", handoffs: [{ table, key: key() }] };
+    if (table === "owned" && rng.chance(0.3))
+      return { kind: "handoffs", handoffs: [{ table, key: key(), to: undefined }] };
     if (rng.chance(0.3)) {
       const deletion = { table, deleted: true } as const;
       return {
@@ -166,7 +167,7 @@ export class KeyHistory {
         statements: new replica.library.TrialRunner(replica.copy()).run(statements).statements,
       };
     } catch (thrown) {
-      expect((thrown as { code: string }).code).toMatch(REFUSALS);
+      assert.match((thrown as { code: string }).code, REFUSALS);
       return undefined;
     }
   }
@@ -188,7 +189,7 @@ export class KeyHistory {
   /** Delivers this share of all changes so far, in random order. */
   deliver({ database }: Replica, share: number): void {
     const { quarantined } = database.apply(this.rng.shuffle(this.#changes).filter(() => this.rng.chance(share)));
-    expect(quarantined.map(({ reason }) => reason)).toEqual([]);
+    assert.equal(quarantined[0]?.reason, undefined);
   }
 
   /** Lets `writers` write concurrently, while all replicas receive some of the changes. */
@@ -213,8 +214,8 @@ export class KeyHistory {
   expectEqualAndIntact(): void {
     const [first] = this.replicas;
     for (const replica of this.replicas) {
-      expect(TABLES.map((table) => replica.rows(table))).toEqual(TABLES.map((table) => first.rows(table)));
-      expect([replica.database.digest(), replica.isIntact]).toEqual([first.database.digest(), true]);
+      for (const table of TABLES) assert.deepEqual(replica.rows(table), first.rows(table));
+      assert.deepEqual([replica.database.digest(), replica.isIntact], [first.database.digest(), true]);
     }
   }
 

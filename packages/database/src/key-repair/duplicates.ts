@@ -22,7 +22,7 @@ import { sideKeys } from "./suspect-tables.js";
 
 interface StoredState extends SpelledState {
   readonly app: string | undefined;
-  discard(): void;
+  readonly discard: () => void;
 }
 
 export function discardDuplicates(scope: RepairScope): void {

@@ -181,7 +181,7 @@ test("two workers that claim a key under different spellings contest one row, wh
   a.apply([run(b, `INSERT INTO owned VALUES (1.0, '${b.owners.self.worker}')`)]);
   expect(a.owners.conflicts()).toMatchObject({ doubtful: [{ key: [1] }], fenced: [{ key: [1] }] });
   expect(() => run(a, `REPLACE INTO owned VALUES (1, '${a.owners.self.worker}')`)).toThrow(/worker/);
-  commit(a, { kind: "handoffs", handoffs: [{ table: "owned", key: [1n] }] });
+  commit(a, { kind: "handoffs", handoffs: [{ table: "owned", key: [1n], to: undefined }] });
   run(a, "DELETE FROM owned");
   run(a, `INSERT INTO owned VALUES (1, '${a.owners.self.worker}')`);
   expectEqualAfterExchange(a, b);

@@ -78,7 +78,7 @@ export const PLANTED = [
   {
     name: "a stale write overwrites a newer one",
     file: `${STORE}/apply/row-merger.ts`,
-    from: "merged: incomingWins ? this.#writer.write(incoming, local) : undefined",
+    from: "merged: wins ? this.#writer.write(incoming, local) : undefined",
     to: "merged: this.#writer.write(incoming, local)",
     test: SMALL,
   },
@@ -252,8 +252,8 @@ export const PLANTED = [
   },
   {
     name: "rows of a snapshot replace the version's own entry in the log",
-    file: `${STORE}/log/change-log.ts`,
-    from: "const part = Math.max(FIRST_EXTRA_PART, Number(this.#lastPart.get(origin, version)) + 1);",
+    file: `${STORE}/log/log-entries.ts`,
+    from: "const part = Math.max(FIRST_EXTRA_PART, Number(LAST_PART.on(db).get(origin, version)) + 1);",
     to: "const part = 0;",
     test: "ops/sim/src/machine/store-suite.cpu.slow.test.ts",
   },

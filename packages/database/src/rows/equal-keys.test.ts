@@ -211,3 +211,10 @@ test.each([keyEquals(["k"]), keyRange(["k"], ">")])("%s uses the index of a coll
     .read(`EXPLAIN QUERY PLAN SELECT v FROM c WHERE ${condition} ORDER BY ${keyOrder(["k"])}`, ["a"]);
   expect(plan.map((step) => step.at(-1))).toEqual([expect.stringMatching(/^SEARCH .* USING INDEX/)]);
 });
+
+test("an object that gives the row id -2^63 as a real writes that row", () => {
+  const database = nodes.open("CREATE TABLE t (k INTEGER PRIMARY KEY, v TEXT)");
+  run(database, "INSERT INTO t VALUES (-9223372036854775808, 'a')");
+  commit(database, { kind: "rows", rows: [{ table: "t", values: { k: -(2 ** 63), v: "b" } }] });
+  expect(rowsOf(database)).toEqual([[-(2n ** 63n), "b"]]);
+});

@@ -36,7 +36,8 @@ export function isSameSpelling(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Whether the table could store this key under another spelling. Every write asks this, so it must stay cheap. */
 export function hasOtherSpellings(key: readonly SqlValue[], table: KeyShape): boolean {
-  if (table?.isRowidKey === true) return false;
+  // A row id is always stored as an integer, but the real -2^63 finds its row without being converted first.
+  if (table?.isRowidKey === true) return key[0] === INTEGER_MIN_AS_REAL;
   for (let i = 0; i < key.length; i++) if (isAmbiguous(key[i] ?? null, table?.keyAffinities[i])) return true;
   return false;
 }

@@ -18,6 +18,7 @@ import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
 import { PLANTED_MOVES } from "./planted-moves.mjs";
 import { PLANTED_ROUTER } from "./planted-router.mjs";
 import { PLANTED_SMALL_REGIONS } from "./planted-small-regions.mjs";
+import { PLANTED_STATEMENTS } from "./planted-statements.mjs";
 import { PLANTED_TIERS } from "./planted-tiers.mjs";
 import { PLANTED_VIEW } from "./planted-view.mjs";
 import { PLANTED_WORKERS } from "./planted-workers.mjs";
@@ -45,6 +46,7 @@ export const PLANTED = [
   ...PLANTED_CLOCKS,
   ...PLANTED_KEYS,
   ...PLANTED_YEAR,
+  ...PLANTED_STATEMENTS,
   ...PLANTED_BAD_ITEMS,
   ...PLANTED_CHECKPOINTS,
   {

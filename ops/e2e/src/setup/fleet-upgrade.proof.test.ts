@@ -130,8 +130,9 @@ async function tryRefusals(fleet: UpgradeSite): Promise<void> {
     await withoutStore(fleet, async () => {
       const { status, stderr } = await fleet.upgrade(fleet.present);
       expect(status).not.toBe(0);
-      expect(stderr).toContain("the checkpoint of iad failed");
+      expect(stderr).toMatch(/the checkpoint of iad failed[^]*--without-checkpoint iad/);
     });
+    expectExit(await fleet.upgrade(fleet.present, "--without-checkpoint fra"), USAGE, "lists no agent of fra");
   });
 }
 
@@ -145,7 +146,9 @@ async function upgradeDamagedRegion(fleet: UpgradeSite): Promise<void> {
   );
   await site.host("iad-3").run("systemctl start ssh");
   const order = /iad-3 of iad \(1 of 3\)[^]*iad-1 of iad \(2 of 3\)/;
-  expectExit(await fleet.upgrade(fleet.present, "--reason planned"), 0, order);
+  const upgrade = await fleet.upgrade(fleet.present, "--reason planned --without-checkpoint iad");
+  expectExit(upgrade, 0, "take no checkpoint of iad", order);
+  expect(upgrade.stderr).not.toContain("taking a checkpoint");
   await fleet.expectVersion(fleet.present, WORKER_UNITS, ["iad-1", "iad-3"]);
   expect((await site.host("iad-2").attempt(`systemctl is-active ${WORKER_UNITS}`)).stdout).toBe("inactive\ninactive\n");
   expect(await site.run("patina events --action upgrade")).toMatch(/upgrade[^]*planned/);

@@ -49,7 +49,8 @@ test(
       "REPLACE INTO numbers VALUES (1.0, 'b'), (-0.0, 'b'), (2.0, 'b')",
       "DELETE FROM numbers WHERE k = 2",
       "INSERT INTO names VALUES ('web', 'lower')",
-      "INSERT INTO names VALUES ('WEB', 'upper')",
+      "INSERT INTO names VALUES ('WEB', 'first')",
+      "UPDATE names SET v = 'upper' WHERE v = 'first'",
     ])
       await first.client.transact([sql]);
     // `patina fleet upgrade` recognises the damage by these two errors.
@@ -64,7 +65,7 @@ test(
     expect(await keyRows(first, "numbers")).toEqual(["0 b", "1 b"]);
     expect(await keyRows(first, "names")).toEqual([expect.stringMatching(/^'WEB'/), "'web' lower"]);
     expect(await outputOf(fleet.patina("salvage", "list", "--region", "iad"))).toContain("names");
-    await outputOf(fleet.patina("salvage", "replay", "--region", "iad", "--agent", "iad-1", "--yes"));
+    await outputOf(fleet.patina("salvage", "replay", "--region", "iad", "--yes"));
     await expect.poll(async () => keyRows(first, "names"), { timeout: 20_000 }).toEqual(["'WEB' upper", "'web' lower"]);
     await expectRestorable(fleet);
   },

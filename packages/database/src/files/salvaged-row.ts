@@ -30,6 +30,8 @@ export interface SalvagedRow {
    * `at` is the latest time at which the deletion can have happened.
    */
   readonly forgotten?: true;
+  /** Set if a repair of keys saved the row on its writer's own node. Other nodes may have wrong values for this write. */
+  readonly original?: true;
 }
 
 export type OnUnreadable = (error: unknown) => void;

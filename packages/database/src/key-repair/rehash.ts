@@ -32,6 +32,7 @@ export function rehashRows(scope: RepairScope): void {
   const isDamaged = (row: Candidate): boolean => hashUnder(row, row.keyBytes) !== row.clock.hash;
   // The connection cannot write while it iterates, so the damaged rows are collected first.
   const damaged = [...(rows === undefined ? [] : rowsInTable(scope, rows).filter(isDamaged))];
+  if (rows?.table.hasCollatedKey === true) saveIntactTwins(scope, rows, damaged);
   const loggedSpellings = spellingsInLog(scope);
   for (const row of [...damaged, ...unknownRows(scope).filter(isDamaged)]) {
     const covered = loggedSpellings(row).find((keyBytes) => hashUnder(row, keyBytes) === row.clock.hash);
@@ -48,6 +49,20 @@ export function rehashRows(scope: RepairScope): void {
     row.setHash(hashUnder(row, row.keyBytes));
     logPartialVersion(db, row.clock.origin, row.clock.version, [{ table: name, key: row.keyBytes }]);
   }
+}
+
+/** The write that reached a damaged row was meant for its twin, whose values on a peer may be wrong, and win the tie. */
+function saveIntactTwins(scope: RepairScope, rows: TableRows, damaged: readonly Candidate[]): void {
+  const damagedKeys = new Set(damaged.map(({ keyBytes }) => rowId(scope.name, keyBytes)));
+  // SQLite's collations ignore case, or trailing spaces.
+  const twinsOf = ({ key, clock }: Candidate): string =>
+    [clock.origin, clock.version, ...key.map((value) => String(value).toLowerCase().trimEnd())].join("\0");
+  const affected = new Set(damaged.map(twinsOf));
+  if (affected.size === 0) return;
+  const isIntactTwin = (row: Candidate): boolean =>
+    affected.has(twinsOf(row)) && !damagedKeys.has(rowId(scope.name, row.keyBytes));
+  for (const row of rowsInTable(scope, rows).filter(isIntactTwin).toArray())
+    saveRow(scope, row.keyBytes, row.clock, row.stateUnder(row.keyBytes));
 }
 
 function* rowsInTable({ db, name, unknownData }: RepairScope, rows: TableRows): Generator<Candidate, void, void> {

@@ -78,7 +78,7 @@ export class KeyRepair {
    * table that the schema lacks stays for a later call, because the names of its key columns are unknown.
    */
   handOverSavedRows(store: (rows: readonly SalvagedRow[]) => void): void {
-    const { plain, guard, engine } = this.#context;
+    const { plain, guard, engine, owners } = this.#context;
     const entries = guard.read(() => plain.prepare(SAVED_ROWS).raw().all()) as [id: string, fields: string][];
     const tables = new Map(Array.from(engine.rows, ([name, { table }]) => [name, table]));
     const readable = entries.flatMap(([id, text]) => {
@@ -90,7 +90,8 @@ export class KeyRepair {
         () => true,
         () => undefined,
       );
-      return lines.map((row) => ({ id, row }));
+      const isOriginal = origin.startsWith(owners.self.node);
+      return lines.map((row) => ({ id, row: isOriginal ? { ...row, original: isOriginal } : row }));
     });
     if (readable.length === 0) return;
     store(readable.map(({ row }) => row));

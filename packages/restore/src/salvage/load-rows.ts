@@ -28,15 +28,16 @@ export async function loadLatestRows(
 ): Promise<Source[]> {
   const { sources, filter, say } = selection;
   // The transaction needs no commit, because the caller reads through this connection, and then discards the database.
-  db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
+  db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, original, row, PRIMARY KEY (tbl, key))");
   // The incoming row (`excluded`) replaces the stored row unless it is older. These columns are compared in order:
   // 1. `epoch`, which counts the row's changes of owner. Earlier releases saved no epoch. The difference of the two
   //    epochs is then NULL, and `coalesce` turns it into a tie.
   // 2. `at`, the time of the write in Unix milliseconds.
   // 3. `version`, the number of the writer's transaction.
-  const upsert = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-    SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, row = excluded.row
-    WHERE (coalesce(excluded.epoch - epoch, 0), excluded.at, excluded.version) >= (0, at, version)`);
+  // 4. `original`, which is 1 for the writer's own copy.
+  const upsert = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+    SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, original = excluded.original, row = excluded.row
+    WHERE (coalesce(excluded.epoch - epoch, 0), excluded.at, excluded.version, excluded.original) >= (0, at, version, original)`);
   const tables = new Map(
     cluster.schema.tables.map((it) => [it.name, { key: it.key, columns: new Set(columnsOf(it)) }]),
   );
@@ -51,7 +52,8 @@ export async function loadLatestRows(
       throw new AppError("bad-request", `a row of ${row.table} lacks its key (${table.key.join(", ")})`, { hint });
     for (const name of Object.keys(row.values))
       if (!table.columns.has(name)) removedColumns.add(`${row.table}.${name}`);
-    upsert.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
+    const age = [row.epoch ?? null, Date.parse(row.at), row.version, Number(row.original === true)];
+    upsert.run(row.table, JSON.stringify(key), ...age, JSON.stringify(row));
   });
   for (const name of removedColumns) say(`left out: ${name} is no longer in the schema`);
   checkFilter(cluster, selection);

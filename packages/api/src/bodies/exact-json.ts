@@ -78,7 +78,8 @@ export function parseStatementsExactly(text: string, lists?: ListLimit): unknown
   const parsed = parseExactly(text, lists);
   if (!MAYBE_WHOLE_REAL.test(text)) return parsed;
   const isWhole = (it: string): boolean => /[.e]/i.test(it) && Number.isSafeInteger(Number(it));
-  const marked = markNumbers(text, HAS_REAL_OR_LONG_INTEGER, (it) => isWhole(it) || isRounded(it));
+  const needsMark = (it: string): boolean => isWhole(it) || (MAYBE_ROUNDED.test(it) && isRounded(it));
+  const marked = markNumbers(text, HAS_REAL_OR_LONG_INTEGER, needsMark);
   if (marked === undefined) return parsed;
   return unmark(JSON.parse(marked), (it) => (isRounded(it) ? longNumberOf(it) : new WholeReal(Number(it))));
 }

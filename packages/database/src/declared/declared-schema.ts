@@ -11,14 +11,16 @@
 import { AppError, messageOf, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { addJsonContains } from "../sql/json-contains.js";
+import { JsonParameters } from "../sql/json-parameters.js";
+import type { FlowColumns } from "../sql/parameter-flow.js";
 import { isReserved } from "../sql/reserved.js";
 import { missingRowid, rowidNamesIn } from "../sql/rowid-names.js";
-import { foldName, isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
+import { foldName, nameOf, namesIn, quoteName, type Token, tokenize } from "../sql/tokens.js";
 import { readsOtherRows } from "../sql/write-cost.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
 import { readMeta, type Table } from "../tables/layout.js";
-import { instructionsOf } from "./bytecode.js";
+import { type Instruction, instructionsOf } from "./bytecode.js";
 import { type DeclaredView, FileSchema } from "./file-schema.js";
 import { RowidProbe } from "./rowid-probe.js";
 import { CopyWithoutRowids } from "./schema-copy.js";
@@ -78,6 +80,14 @@ export class DeclaredSchema {
     return this.#current().file.viewsIn(tokens);
   }
 
+  /** Decides what a statement's JSON parameters mean. For a write, `storedIn` says where its expressions are stored. */
+  parametersOf(sql: string, storedIn?: (tokens: Tokens) => FlowColumns["stored"]): JsonParameters {
+    return new JsonParameters(sql, (tokens) => ({
+      numeric: this.#current().file.numericColumnsIn(tokens),
+      stored: storedIn?.(tokens),
+    }));
+  }
+
   /**
    * Checks one SELECT, and returns the connection that must run it. That is the plain copy for a query about the
    * schema. Throws `sql-error` or `sql-not-allowed`.
@@ -88,7 +98,7 @@ export class DeclaredSchema {
     const tokens = tokenize(sql);
     if (this.#options.isTranslated !== true) this.#assertNoRowids(sql, tokens);
     const withViews = this.#withCheckedViews(tokens);
-    if (!readsSchema(withViews) || asksAboutFile(version.file, withViews, params)) return this.#db;
+    if (!readsSchema(this.#db, sql, withViews) || asksAboutFile(version.file, withViews, params)) return this.#db;
     const copy = this.plainCopy();
     if (!readsOnlySchema(copy, sql, withViews)) throw schemaBesideRows();
     return copy;
@@ -110,7 +120,7 @@ export class DeclaredSchema {
       if (!target.isRowidKey || missingRowid(messageOf(thrown)) === undefined) throw thrown;
     }
     this.#assertNoRowids(redirectedSql, tokens);
-    if (readsSchema(this.#withCheckedViews(tokens))) throw schemaBesideRows();
+    if (readsSchema(this.#db, redirectedSql, this.#withCheckedViews(tokens))) throw schemaBesideRows();
   }
 
   /** Returns the tokens followed by those of the views that they name. Throws if one of these views reads a row id. */
@@ -149,14 +159,21 @@ function isColumnOf({ isRowidKey, typed, generated }: Table, rowidName: string):
   return isRowidKey || typed.has(rowidName) || generated.some((name) => foldName(name) === rowidName);
 }
 
-/** The case-folded names in the tokens. A string counts where it takes the place of a table. */
-function namesIn(tokens: Tokens): string[] {
-  const names = tokens.filter(({ kind }, at) => kind !== "string" || isWord(tokens[at - 1], "FROM", "JOIN"));
-  return names.map((token) => foldName(nameOf(token) ?? ""));
+/**
+ * Whether `sql` reads the tables that describe the schema. `tokens` are its text with its views, in which such a name may
+ * also be a value or an alias.
+ */
+function readsSchema(db: Database, sql: string, tokens: Tokens): boolean {
+  const names = namesIn(tokens).filter((name) => SCHEMA_TABLES.test(name));
+  if (names.length === 0) return false;
+  const mayReadPragma = names.some((name) => name.startsWith("pragma_"));
+  return instructionsOf(db, sql).some(
+    (it) => (it.opcode === "VOpen" && mayReadPragma) || pageReadBy(it) === SCHEMA_PAGE,
+  );
 }
 
-function readsSchema(tokens: Tokens): boolean {
-  return namesIn(tokens).some((name) => SCHEMA_TABLES.test(name));
+function pageReadBy({ opcode, p2 }: Instruction): number | undefined {
+  return opcode === "OpenRead" || opcode === "ReopenIdx" ? p2 : undefined;
 }
 
 /** A query that names one of Patina's own tables, or reads the sizes of pages, means the file's real layout. */
@@ -171,9 +188,11 @@ function readsOnlySchema(copy: Database, sql: string, tokens: Tokens): boolean {
   const isOtherPragma = (name: string): boolean =>
     name.startsWith("pragma_") && name !== "pragma_foreign_key_list" && !SCHEMA_TABLES.test(name);
   if (namesIn(tokens).some(isOtherPragma)) return false;
-  return instructionsOf(copy, sql).every(
-    ({ opcode, p2 }) => !/^(OpenRead|ReopenIdx)$/.test(opcode) || p2 === SCHEMA_PAGE,
-  );
+  try {
+    return instructionsOf(copy, sql).every((it) => (pageReadBy(it) ?? SCHEMA_PAGE) === SCHEMA_PAGE);
+  } catch {
+    return false; // The query compiles on the real connection, so it names one of that connection's temporary views.
+  }
 }
 
 function schemaBesideRows(): AppError {

@@ -3,7 +3,8 @@
  * one version of the schema.
  */
 import type { Database } from "@patina/sqlite";
-import { foldName, nameOf, type Token, tokenize } from "../sql/tokens.js";
+import { foldName, namesIn, type Token, tokenize } from "../sql/tokens.js";
+import { affinityOf } from "../tables/affinity.js";
 import { rowsTable } from "../tables/layout.js";
 
 /** A row of `sqlite_schema`. `table` is the table of an index. */
@@ -22,6 +23,7 @@ export interface DeclaredView {
 
 export interface FileColumn {
   readonly name: string;
+  readonly type: string;
   /** Its position in the primary key, counted from 1, or 0. */
   readonly pk: number;
   /** Not 0 for a generated column. */
@@ -64,13 +66,21 @@ export class FileSchema {
 
   /** The objects that the tokens may name, directly or through declared views. A column's name can cause a false hit. */
   objectsIn(tokens: readonly Token[]): Set<SchemaObject> {
-    const named = (text: readonly Token[]): SchemaObject[] => text.flatMap((it) => this.find(nameOf(it)) ?? []);
+    const named = (text: readonly Token[]): SchemaObject[] => namesIn(text).flatMap((it) => this.find(it) ?? []);
     const objects = new Set(named(tokens));
     // The set grows during the loop, so that views within views are found too.
     for (const object of objects) {
       if (this.#isDeclaredView(object)) for (const inner of named(tokenize(object.sql))) objects.add(inner);
     }
     return objects;
+  }
+
+  /** The names of the columns that have a type other than text in all replicated tables that the tokens name. */
+  numericColumnsIn(tokens: readonly Token[]): Set<string> {
+    const tables = [...this.objectsIn(tokens)].flatMap(({ name }) => this.rowsOf(name) ?? []);
+    const columns = tables.flatMap((table) => this.columnsOf(table));
+    const namesOf = (some: readonly FileColumn[]): Set<string> => new Set(some.map(({ name }) => foldName(name)));
+    return namesOf(columns).difference(namesOf(columns.filter(({ type }) => affinityOf(type, false) === "text")));
   }
 
   viewsIn(tokens: readonly Token[]): DeclaredView[] {

@@ -3,7 +3,7 @@
  * `a` with `?`, and `b` with `b + 1`. Callers use the pairs to check or convert values according to their column's
  * type. It works on tokens rather than a full parse, and leaves out whatever it cannot pair with certainty.
  */
-import { tokensInParentheses } from "./clauses.js";
+import { splitAt, tokensInParentheses, verbIndexOf } from "./clauses.js";
 import { isWord, nameOf, type Token } from "./tokens.js";
 
 type Tokens = readonly Token[];
@@ -13,6 +13,8 @@ export interface Assignment {
   readonly column: string;
   /** Empty if the expression is not known. */
   readonly expression: Tokens;
+  /** The expression's first token, which may be known although its end is not. */
+  readonly start: Token | undefined;
   /** Set if the expression is a result of a query, whose other clauses can refer to it. */
   readonly source?: { readonly query: SourceQuery; readonly position: number };
 }
@@ -50,9 +52,22 @@ function parseInsert(tokens: Tokens, at: number, columnsOf: (table: string) => r
   if (hasColumnList) next += tokensInParentheses(tokens, next).length + 2;
   const end = tokens.findIndex((_, i) => i >= next && endsInsertedRows(tokens, i));
   const rows = tokens.slice(next, end === -1 ? undefined : end);
-  const isPlainList = isWord(rows[0], "VALUES") && !rows.some((it) => it.depth === 0 && isWord(it, ...COMPOUND));
-  if (isPlainList) return listAt(rows, 1).flatMap((row) => paired(columns, parenthesisedList(row)));
-  return isWord(rows[0], "DEFAULT") ? [] : parseQuery(columns, rows, false);
+  if (isWord(rows[0], "DEFAULT")) return [];
+  return independentParts(rows).flatMap((part) => {
+    const isList = isWord(part[0], "VALUES") && !part.some((it) => it.depth === 0 && isWord(it, ...COMPOUND));
+    if (!isList) return parseQuery(columns, part, false);
+    return listAt(part, 1).flatMap((row) => paired(columns, parenthesisedList(row)));
+  });
+}
+
+/** Splits a query at each UNION ALL, unless its parts affect each other, as through UNION, EXCEPT or a shared LIMIT. */
+function independentParts(query: Tokens): Tokens[] {
+  const start = isWord(query[0], "WITH") ? verbIndexOf(query) : 0;
+  const joinsParts = (token: Token, at: number): boolean =>
+    token.depth === 0 && isWord(token, "ORDER", "LIMIT", ...COMPOUND) && !isWord(query[at + 1], "ALL");
+  if (query.some(joinsParts)) return [query];
+  const parts = splitAt(query.slice(start), (token) => isWord(token, "UNION"));
+  return parts.map((part, at) => (at === 0 ? part : part.slice(1)));
 }
 
 /** A join's condition can also begin with a column that is called `conflict`. */
@@ -66,12 +81,14 @@ function endsInsertedRows(tokens: Tokens, at: number): boolean {
 
 function parseQuery(columns: readonly string[], tokens: Tokens, isOneRow: boolean): Assignment[] {
   const query = { tokens, isOneRow };
-  const rows = tokens.flatMap((token, i) => {
+  const rows = tokens.flatMap((token, i): Assignment[][] => {
     if (token.depth !== tokens[0]?.depth) return [];
-    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).map(parenthesisedList);
-    return isWord(token, "SELECT") ? [resultExpressions(tokens, i + 1)] : [];
+    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).map((row) => paired(columns, parenthesisedList(row)));
+    if (!isWord(token, "SELECT")) return [];
+    const results = paired(columns, listAt(tokens, isWord(tokens[i + 1], "DISTINCT", "ALL") ? i + 2 : i + 1));
+    return [results.map((it) => ({ ...it, expression: withoutAlias(it.expression) }))];
   });
-  return rows.flatMap((row) => paired(columns, row).map((it, position) => ({ ...it, source: { query, position } })));
+  return rows.flatMap((row) => row.map((it, position) => ({ ...it, source: { query, position } })));
 }
 
 /** Parses one item of a SET clause, such as `a = 1` or `(a, b) = (1, 2)`. */
@@ -86,22 +103,16 @@ function parseSetItem(item: Tokens): Assignment[] {
   return paired(columns, parenthesisedList(value));
 }
 
-/**
- * Returns the result expressions of a SELECT. An expression that ends in a name is returned empty, because the name
- * could be an alias without AS.
- */
-function resultExpressions(tokens: Tokens, at: number): Tokens[] {
-  return listAt(tokens, isWord(tokens[at], "DISTINCT", "ALL") ? at + 1 : at).map((item) => {
-    if (isWord(item.at(-2), "AS")) return item.slice(0, -2);
-    const mayEndInAlias = item.length !== 1 && nameOf(item.at(-1)) !== undefined;
-    return mayEndInAlias ? [] : item;
-  });
+/** A result that ends in a name is returned empty, because the name could be an alias without AS. */
+function withoutAlias(result: Tokens): Tokens {
+  if (isWord(result.at(-2), "AS")) return result.slice(0, -2);
+  return result.length !== 1 && nameOf(result.at(-1)) !== undefined ? [] : result;
 }
 
 /** Pairs columns with expressions. No expression is known if their numbers differ, because of a `*` or a mistake. */
 function paired(columns: readonly string[], expressions: readonly Tokens[]): Assignment[] {
   const known = columns.length === expressions.length ? expressions : [];
-  return columns.map((column, i) => ({ column, expression: known[i] ?? [] }));
+  return columns.map((column, i) => ({ column, expression: known[i] ?? [], start: known[i]?.[0] }));
 }
 
 function namesAt(tokens: Tokens, at: number): string[] {

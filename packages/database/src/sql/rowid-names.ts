@@ -1,5 +1,5 @@
 /** The names by which SQL refers to a row id, unless a column has the same name. */
-import { foldName, nameOf, type Token } from "./tokens.js";
+import { namesIn, type Token } from "./tokens.js";
 
 const ROWID_NAME = /^(rowid|oid|_rowid_)$/i;
 /** SQLite's messages for a column that does not exist. The name may be quoted or qualified. */
@@ -9,9 +9,9 @@ export function isRowidName(name: string | undefined): boolean {
   return name !== undefined && ROWID_NAME.test(name);
 }
 
-/** Returns those names that occur in the tokens, case-folded. Strings count, because SQLite accepts them as names. */
+/** Returns those names that occur in the tokens, case-folded. */
 export function rowidNamesIn(tokens: readonly Token[]): string[] {
-  return tokens.flatMap((token) => (isRowidName(nameOf(token)) ? foldName(token.value) : []));
+  return namesIn(tokens).filter(isRowidName);
 }
 
 /** Returns the name if SQLite's message says that a row id does not exist. */

@@ -78,6 +78,17 @@ export function nameOf(token: Token | undefined): string | undefined {
   return token.kind === "quoted" || token.kind === "string" ? token.value : undefined;
 }
 
+/** Returns the case-folded names in the tokens. A string counts too, unless its neighbours show that it is a value. */
+export function namesIn(tokens: readonly Token[]): string[] {
+  return tokens.flatMap((token, at) => {
+    const name = nameOf(token);
+    if (name === undefined) return [];
+    const followsOperator = /^([=<>|]|LIKE|GLOB|WHEN|THEN|ELSE|SELECT)$/.test(tokens[at - 1]?.value ?? "");
+    const isValue = token.kind === "string" && followsOperator && tokens[at + 1]?.text !== ".";
+    return isValue ? [] : foldName(name);
+  });
+}
+
 /** Normalises a name for comparison. Like SQLite, it ignores the case of ASCII letters only. */
 export function foldName(name: string): string {
   return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());

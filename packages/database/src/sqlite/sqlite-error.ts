@@ -60,7 +60,7 @@ export function transactionError(thrown: unknown): AppError {
 /** Explains an error that plain SQLite may not have raised for the same schema. Undefined for any other message. */
 export function hintOnDifference(message: string): string | undefined {
   if (missingRowid(message) !== undefined)
-    return "Replicated tables have no row ids. Use the primary key, or delete in batches with DELETE … ORDER BY … LIMIT.";
+    return "Replicated tables have no row ids. Use the primary key, or delete in batches with DELETE … ORDER BY … LIMIT. If you mean a column of that name, put its table before it.";
   if (!message.startsWith("no such index: ")) return undefined;
   return "INDEXED BY works only for the target of an UPDATE or DELETE. Elsewhere, leave it out, and SQLite chooses the index.";
 }

@@ -8,14 +8,14 @@ import type { Database, PreparedStatement } from "@patina/sqlite";
 import { DeclaredSchema } from "../declared/declared-schema.js";
 import { assertUnicode } from "../rows/unicode.js";
 import { addJsonContains } from "../sql/json-contains.js";
-import { JsonParameters } from "../sql/json-parameters.js";
+import type { JsonParameters } from "../sql/json-parameters.js";
 import { assertNoReservedStrings } from "../sql/reserved.js";
 import { rewriteWrite } from "../sql/write-statement.js";
 import type { DatabaseLimits } from "../sqlite/limits.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
 import { assertShortSql } from "../sqlite/text-limit.js";
 import type { Table } from "../tables/layout.js";
-import { storedBySpellingIn, TypedStatements } from "./typed-values.js";
+import { sinksOfAssignments, TypedStatements } from "./typed-values.js";
 import { type CountedSql, tooCostly, type WriteCounter } from "./write-counter.js";
 
 interface CompiledWrite {
@@ -89,7 +89,7 @@ export class StatementCache {
       const table = must(found, "the table of a write");
       assertNoReservedStrings(redirectedSql, (text) => this.#db.prepare(text));
       this.#declared.assertSameWrite(sql, table, redirectedSql);
-      const parameters = new JsonParameters(sql, storedBySpellingIn(table));
+      const parameters = this.#declared.parametersOf(sql, (tokens) => sinksOfAssignments(table, tokens));
       return { ...this.#compileWithChecks(redirectedSql, table, isTyped, counter), table, isTyped, parameters };
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);

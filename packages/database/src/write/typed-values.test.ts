@@ -31,6 +31,8 @@ function waysToWrite(column: string, value: SqlValue): Write[] {
     `INSERT INTO t (id) VALUES ('a') ON CONFLICT (id) DO UPDATE SET ${column} = :v WHERE :v NOTNULL`,
     `UPDATE t SET id = iif(1 IS DISTINCT FROM 2, id, id), ${column} = ? -- a remark`,
     `UPDATE t SET (id, ${column}) = (id, ?) WHERE id = 'a'`,
+    `REPLACE INTO t (id, ${column}) SELECT 'a', ? UNION ALL SELECT 'b', name FROM t WHERE 0`,
+    `REPLACE INTO t (id, ${column}) SELECT 'a', ? UNION SELECT 'b', 1`,
     ...(typeof value === "string" ? [`UPDATE t SET ${column} = coalesce(?, ${column})`] : []),
   ];
   return [

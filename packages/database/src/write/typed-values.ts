@@ -8,13 +8,13 @@
  * A SELECT is never edited, because its other clauses could then see the converted value, and select other rows. Its
  * results are checked instead:
  *
- *   INSERT INTO t (n) WITH _patina_source (c0) AS MATERIALIZED (SELECT …) SELECT _patina_result(0, c0) FROM _patina_source
+ *   INSERT INTO t (n) SELECT _patina_result(0, c0) FROM (WITH _patina_source (c0) AS MATERIALIZED (SELECT …) …)
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { type Assignment, assignmentsOf, type SourceQuery } from "../sql/assignments.js";
 import { tokensInParentheses } from "../sql/clauses.js";
-import type { IsStoredBySpelling } from "../sql/json-parameters.js";
+import type { Sink } from "../sql/parameter-flow.js";
 import { foldName, isWord, type Token, tokenize } from "../sql/tokens.js";
 import { convertToColumnType, type TypedColumn } from "../tables/column-value.js";
 import type { Table } from "../tables/layout.js";
@@ -25,6 +25,8 @@ const VALUE = "_patina_value";
 const RESULT = "_patina_result";
 /** The name of a query whose results are checked. */
 const SOURCE = "_patina_source";
+
+const NUMERIC_DATE_FORMAT = /^'(%[defGgHIjJklmMsSuUVwWY])+'$/;
 
 type Tokens = readonly Token[];
 
@@ -68,7 +70,7 @@ export class TypedStatements {
     if (results === names) return text;
     // MATERIALIZED keeps SQLite from checking rows that the query goes on to discard. An upsert needs the WHERE.
     const rows = query.isOneRow ? `SELECT * FROM (${text}) LIMIT 1` : text;
-    return `WITH ${SOURCE} (${names}) AS MATERIALIZED (${rows}) SELECT ${results} FROM ${SOURCE} WHERE 1`;
+    return `SELECT ${results} FROM (WITH ${SOURCE} (${names}) AS MATERIALIZED (${rows}) SELECT * FROM ${SOURCE}) WHERE 1`;
   }
 
   /** Wraps `text`, which yields the values of these assignments to one column, in a check if they need one. */
@@ -86,44 +88,28 @@ export class TypedStatements {
 function checkOf({ kind }: TypedColumn, expressions: readonly Tokens[]): string | undefined {
   if (kind === "any" || kind === "blob") return undefined;
   const isParameter = ([token, ...more]: Tokens): boolean => more.length === 0 && token?.kind === "parameter";
-  const isTextOrNull = ([token, ...more]: Tokens): boolean =>
-    more.length === 0 && (token?.kind === "string" || isWord(token, "NULL"));
-  if (expressions.some(isParameter) && expressions.every((it) => isParameter(it) || isTextOrNull(it))) return VALUE;
+  const isPlainLiteral = ([token, ...more]: Tokens): boolean =>
+    more.length === 0 && (token?.kind === "string" || isWord(token, "NULL") || /^\d+$/.test(token?.text ?? ""));
+  if (expressions.some(isParameter) && expressions.every((it) => isParameter(it) || isPlainLiteral(it))) return VALUE;
   return kind !== "text" && expressions.some(hasUserValue) ? RESULT : undefined;
 }
 
-/** The arguments of `strftime` do not count. Its "05" for May is a number, whose leading zero nobody wants to keep. */
+/** A call such as `strftime('%m', at)` does not count. Its "05" is a number, whose leading zero nobody wants to keep. */
 function hasUserValue(expression: Tokens): boolean {
   for (let at = 0; at < expression.length; at++) {
     const token = expression[at];
     if (token?.kind === "parameter" || token?.kind === "string") return true;
-    if (isWord(token, "STRFTIME")) at += tokensInParentheses(expression, at + 1).length + 1;
+    const isNumericDate = isWord(token, "STRFTIME") && NUMERIC_DATE_FORMAT.test(expression[at + 2]?.text ?? "");
+    if (isNumericDate) at += tokensInParentheses(expression, at + 1).length + 1;
   }
   return false;
 }
 
-/**
- * Tells which parameters of a write to `table` may end up in a TEXT column or a BLOB key. There, the real 3.0 would
- * become another text than the integer 3, or another spelling of its key.
- */
-export function storedBySpellingIn(table: Table): IsStoredBySpelling {
-  let stored: ReadonlySet<Token> | undefined;
-  return (parameter, tokens) => (stored ??= tokensStoredBySpelling(table, tokens)).has(parameter);
-}
-
-function tokensStoredBySpelling(table: Table, tokens: Tokens): Set<Token> {
+/** Says for each assigned expression, by its first token, whether its column would tell 2.0 from 2. */
+export function sinksOfAssignments(table: Table, tokens: Tokens): Map<Token | undefined, Sink> {
   const blobKeys = table.key.filter((_, at) => table.keyAffinities[at] === "blob").map(foldName);
-  const isBlobKey = ({ column }: Assignment): boolean => blobKeys.includes(foldName(column));
+  const sinkOf = (name: string): Sink =>
+    blobKeys.includes(name) || table.typed.get(name)?.kind === "text" ? "text" : "number";
   const assignments = assignmentsOf(tokens, () => table.insertColumns);
-  // Values that pass through a subquery are not traced, so any that is not assigned elsewhere could become the key.
-  const isKeyUntraced = assignments.some(isBlobKey) && tokens.some((token) => isWord(token, "SELECT", "WITH"));
-  const stored = new Set(isKeyUntraced ? tokens : []);
-  for (const assignment of assignments) {
-    const isAffected = isBlobKey(assignment) || table.typed.get(foldName(assignment.column))?.kind === "text";
-    for (const token of assignment.expression) {
-      if (isAffected) stored.add(token);
-      else stored.delete(token);
-    }
-  }
-  return stored;
+  return new Map(assignments.map(({ start, column }) => [start, sinkOf(foldName(column))]));
 }

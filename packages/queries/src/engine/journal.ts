@@ -8,7 +8,7 @@ import { deserialize, serialize } from "node:v8";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { LiveQueriesLimits } from "./limits.js";
 import type { Counters, LiveRow, RowChanges } from "./live-rows.js";
-import type { QuerySpec } from "./query-spec.js";
+import { type QuerySpec, storedSpecs } from "./query-spec.js";
 
 export interface StoredQuery extends Counters {
   /** The query's key in the journal's tables. Clients know the query by its `id`. */
@@ -76,7 +76,8 @@ export class Journal {
       const stored = this.#sql("SELECT * FROM queries JOIN counters USING (number)").all() as { definition: Buffer }[];
       // Decode all definitions before keeping any, because a damaged one discards the whole database.
       const queries = stored.map(({ definition, ...numberAndCounters }) => {
-        return { ...(deserialize(definition) as StoredQuery), ...numberAndCounters };
+        const { sentSpec, ...query } = deserialize(definition) as StoredQuery & { sentSpec?: QuerySpec };
+        return { ...query, spec: sentSpec ?? query.spec, ...numberAndCounters };
       });
       this.found.push(...queries);
     });
@@ -87,7 +88,7 @@ export class Journal {
     this.#transact(() => {
       // A query with an empty result has no counters yet.
       this.#sql("INSERT OR IGNORE INTO counters VALUES (?, ?, 0)").run(number, changeId);
-      this.#sql("REPLACE INTO queries VALUES (?, ?)").run(number, serialize({ id, spec, columns }));
+      this.#sql("REPLACE INTO queries VALUES (?, ?)").run(number, serialize({ id, columns, ...storedSpecs(spec) }));
     });
   }
 

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { deserialize } from "node:v8";
 import { type ChangedRow, must, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { bindable } from "@patina/database/threads";
@@ -346,4 +347,15 @@ test("rows whose keys are equal only under their column's collation change separ
   await local.follow("SELECT name FROM names WHERE kind = 'app'");
   expect(await after("INSERT INTO names VALUES ('wEB', 'app')")).toMatchObject([["insert", 2, ["wEB"], 1]]);
   expect(await after("DELETE FROM names WHERE name = 'web' COLLATE BINARY")).toMatchObject([["delete", 1, ["web"], 2]]);
+});
+
+test("2.0 stays a real after a restart, and is stored as an integer for the last release", async () => {
+  const follower = await local.follow("SELECT 5 / ?", [2]);
+  await local.crash();
+  expect([follower.rows(), local.live.find({ sql: "SELECT 5 / ?", params: [2], form: "plain" })]).toEqual([
+    ["[2.5]"],
+    follower.id,
+  ]);
+  const definition = local.journal.prepare<[], Buffer>("SELECT definition FROM queries").pluck().get();
+  expect(deserialize(must(definition, "a stored query"))).toMatchObject({ spec: { params: [2n] } });
 });

@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { sizeOfValue, type SqlValue } from "@patina/base";
+import { isWholeReal, mapParameters } from "@patina/database/threads";
 import { isPositional, type LiveParams } from "./live-parameters.js";
 
 export interface QuerySpec {
@@ -22,6 +23,16 @@ export function hashOfSpec({ sql, params, form }: QuerySpec): string {
   const values = isPositional(params) ? params : names.flatMap((name) => [name, params[name] ?? null]);
   const text = `${sql}\n${values.map(withType).join("")}${form === "plain" ? "" : `\0${form}`}`;
   return createHash("sha256").update(text).digest("hex");
+}
+
+/**
+ * After a downgrade, 0.7.0 reads `spec`, and would bind the parameter 2.0 as a real wherever it stands. That field
+ * therefore has the integer, as 0.7.0 itself would have stored it.
+ */
+export function storedSpecs(sentSpec: QuerySpec): { spec: QuerySpec; sentSpec?: QuerySpec } {
+  if (sentSpec.form === "typed" || !Object.values(sentSpec.params).some(isWholeReal)) return { spec: sentSpec };
+  const params = mapParameters(sentSpec.params, (value) => (isWholeReal(value) ? BigInt(value) : value));
+  return { spec: { ...sentSpec, params }, sentSpec };
 }
 
 export function sizeOfSpec({ sql, params }: QuerySpec): number {

@@ -4,13 +4,7 @@
  * that they can be killed, because SQLite cannot be interrupted in a thread.
  */
 import { AppError, valueToJson } from "@patina/base";
-import {
-  addJsonContains,
-  assertReadStatement,
-  bindable,
-  DeclaredSchema,
-  JsonParameters,
-} from "@patina/database/threads";
+import { addJsonContains, assertReadStatement, bindable, DeclaredSchema } from "@patina/database/threads";
 import { serveQueries } from "./serve-queries.js";
 
 let declared: DeclaredSchema | undefined;
@@ -21,7 +15,7 @@ serveQueries({
     assertReadStatement(sql);
     declared ??= new DeclaredSchema(db);
     const statement = declared.connectionFor({ sql, params: sent }).prepare(sql);
-    const params = new JsonParameters(sql).valuesOf(sent, true);
+    const params = declared.parametersOf(sql).valuesOf(sent, true);
     if (!statement.readonly || !statement.reader) {
       throw new AppError("sql-not-allowed", "the statement is not a read-only query", { hint: "Send one SELECT." });
     }

@@ -55,8 +55,6 @@ interface Scope {
   depth: number;
   /** Whether subqueries must keep away from the write's target. */
   avoidsTarget: boolean;
-  /** Whether the expression is stored in a TEXT column, where 3.0 and 3 differ. */
-  isStoredAsText?: true;
 }
 
 /** What is known about the statement that is being written. */
@@ -136,7 +134,6 @@ class StatementWriter {
       conflicting: () => silently(enter(target())) + silently((scope.avoidsTarget = true)),
       otherTables: () => silently((scope.avoidsTarget = true)),
       allTables: () => silently((scope.avoidsTarget = false)),
-      asText: () => silently((scope.isStoredAsText = true)),
       groups: () => this.#commonTable(),
       // These name the innermost source, the one joined to it, and their columns.
       from: () => own().text,
@@ -153,12 +150,12 @@ class StatementWriter {
       keyOfRow: () => `{${target().keyType}KeyOfRow}`,
       wholeRow: () =>
         target().rest === undefined
-          ? "VALUES ({int}, {textKey}, {storedText}, {digit}, {real})"
-          : `VALUES ({newKey}, {int}, {storedText}, {real}${target().rest})`,
+          ? "VALUES ({int}, {textKey}, {text}, {digit}, {real})"
+          : `VALUES ({newKey}, {int}, {text}, {real}${target().rest})`,
       me: () => `'${this.#setting.worker}'`,
       // Parameters. `{=JSON}` is a plain one, `{operand JSON}` takes part in arithmetic, and `{list JSON}` is read as JSON.
       "=": () => draft.parameters.add(argument, promisedValue(argument, this.#setting.dialect)),
-      operand: () => draft.parameters.add(argument, Number(argument)) + (this.#maySpellReal(scope) ? "{may real}" : ""),
+      operand: () => draft.parameters.add(argument, Number(argument)),
       list: () => draft.parameters.add(argument, argument) + (this.#setting.dialect === "api" ? "" : "{must list}"),
       again: () => draft.parameters.again(),
       colliding: () =>
@@ -171,13 +168,6 @@ class StatementWriter {
       ordered: () => silently((draft.isOrdered = true)),
     };
     return must(actions[name], `a rule or an action called ${name}`)();
-  }
-
-  /** Whether arithmetic here may end up in a TEXT column or a BLOB key. */
-  #maySpellReal({ isStoredAsText }: Scope): boolean {
-    const { target, rules } = this.#draft;
-    const assignsKey = rules.has("keyNames") || rules.has("wholeRow");
-    return isStoredAsText === true || (target?.keyType === "blob" && assignsKey);
   }
 
   #refusal(kind: Refusal, certainty: "may" | "must"): string {

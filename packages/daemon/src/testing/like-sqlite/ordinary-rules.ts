@@ -77,12 +77,11 @@ const WRITES: Rules = {
   change: anyOf("{insert} | {insert} | {insert} | {update} | {update} | {update} | {delete} | {ownersWrite}"),
   or: anyOf(" |  |  |  OR IGNORE |  OR REPLACE |  or replace |  OR ABORT |  OR FAIL"),
   insertVerb: anyOf("INSERT{or} | INSERT OR IGNORE | REPLACE"),
-  storedText: ["{asText}{text}"],
-  row: ["({newKey}, {int}, {storedText}, {real})"],
+  row: ["({newKey}, {int}, {text}, {real})"],
   rows: ["{row}", "{row}", "{row}, {row}", "{row}, {row}, {row}"],
   selectRows: [
-    "{read}SELECT {keyOfRow}, {int}, {storedText} AS label, {real} FROM {from} WHERE {condition} ORDER BY {key} LIMIT 4",
-    "SELECT {newKey}, {int} n, {storedText}, {real} WHERE true",
+    "{read}SELECT {keyOfRow}, {int}, {text} AS label, {real} FROM {from} WHERE {condition} ORDER BY {key} LIMIT 4",
+    "SELECT {newKey}, {int} n, {text}, {real} WHERE true",
   ],
   insert: [
     "{insertVerb} INTO {into} ({keyNames}, n, s, r) VALUES {rows}",
@@ -99,11 +98,9 @@ const WRITES: Rules = {
     "{conflicting}ON CONFLICT ({keyNames}) DO UPDATE SET (n, r) = (excluded.n, {real}) WHERE excluded.n > {.n} ON CONFLICT DO NOTHING",
   ],
   assignments: [
-    ...anyOf(
-      `n = {int} | n = {int} | s = {storedText} | r = {real} | "n" = {int}, s = {storedText} | r = {int}, s = {=2.0}`,
-    ),
-    ...anyOf("(n, s) = ({int}, {storedText}) | n = {int}, n = {int} | s = {column n}"),
-    "(s, n) = {read}(SELECT {storedText}, {int} FROM {from} WHERE {condition} ORDER BY {key} LIMIT 1)",
+    ...anyOf(`n = {int} | n = {int} | s = {text} | r = {real} | "n" = {int}, s = {text} | r = {int}, s = {=2.0}`),
+    ...anyOf("(n, s) = ({int}, {text}) | n = {int}, n = {int} | s = {column n}"),
+    "(s, n) = {read}(SELECT {text}, {int} FROM {from} WHERE {condition} ORDER BY {key} LIMIT 1)",
   ],
   update: [
     "UPDATE{or} {target} SET {otherTables}{assignments}{allTables} {where} {maybeLimit}",

@@ -41,7 +41,7 @@ function table(name: string, more: Partial<Source> = {}): Source {
 }
 
 export const TABLES: readonly Source[] = [
-  table("t", { rest: ", {date}, {=true}, {storedText}" }),
+  table("t", { rest: ", {date}, {=true}, {text}" }),
   table("u", { keyType: "int", rest: "" }),
   table("two keys", { key: ["id", "part"], keyType: "pair", hasRowId: false }),
   table("o", { lookalikes: ["oid", "rowid"], rest: ", {int}, {int}" }),

@@ -12,7 +12,6 @@ import {
   bindable,
   DeclaredSchema,
   isWord,
-  JsonParameters,
   tokenize,
 } from "@patina/database/threads";
 import { shortId } from "../ids.js";
@@ -62,7 +61,7 @@ export const corrosionDialect = {
     const statement = declared.connectionFor({ sql, params }).prepare(sql).raw().safeIntegers();
     return {
       columns: statement.columns().map(({ name }) => name),
-      rows: statement.iterate(...bindable({ sql, params: new JsonParameters(sql).valuesOf(params, false) })),
+      rows: statement.iterate(...bindable({ sql, params: declared.parametersOf(sql).valuesOf(params, false) })),
     };
   },
 

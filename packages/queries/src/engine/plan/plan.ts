@@ -9,7 +9,6 @@ import {
   assertReadStatement,
   COPIES_MAX,
   type DeclaredSchema,
-  JsonParameters,
   maxValueCopies,
   isWord,
   numberParameters,
@@ -65,7 +64,7 @@ export function planOf(db: Database, declared: DeclaredSchema, spec: QuerySpec):
     });
   }
 
-  const { bound, toSql, constantOf } = renameParameters(spec, tokens);
+  const { bound, toSql, constantOf } = renameParameters(declared, spec, tokens);
   const sql = toSql(tokens);
 
   // Find out what the query reads, from SQLite's bytecode and from the text of the query and its views.
@@ -94,9 +93,12 @@ export function planOf(db: Database, declared: DeclaredSchema, spec: QuerySpec):
 }
 
 /** Renames the parameters to `@p1`, `@p2`, …, so that they keep their values when clauses are rearranged. */
-function renameParameters(spec: QuerySpec, tokens: Tokens) {
+function renameParameters(declared: DeclaredSchema, spec: QuerySpec, tokens: Tokens) {
   const parameters = numberParameters(tokens);
-  const bound = bindParameters(parameters, new JsonParameters(spec.sql).valuesOf(spec.params, spec.form !== "typed"));
+  const bound = bindParameters(
+    parameters,
+    declared.parametersOf(spec.sql).valuesOf(spec.params, spec.form !== "typed"),
+  );
   /** Turns any part of the query back into SQL, with the new names. */
   const toSql = (tokenList: Tokens): string => sqlWithRenamedParameters(spec.sql, tokenList, parameters);
   /** The value of a parameter or a literal. Undefined for any other token. */

@@ -48,10 +48,12 @@ const ARITHMETIC = new Set(["+", "-", "*", "/", "%"]);
 /** These bind more tightly than arithmetic, and so belong to its operands. */
 const TIGHT = new Set(["||", "->", "->>"]);
 const COMPARING = new Set(["=", "==", "<", "<=", ">", ">=", "<>", "!=", "IS", "IN", "BETWEEN", "LIKE", "GLOB"]);
+/** SQLite also accepts these keywords as the names of columns. */
+const KEYWORDS_AS_NAMES = /^(ASC|BY|DESC|DO|OFFSET|WINDOW|WITH)$/;
 /** What precedes an expression that is only tested, sorted by or counted. */
 const CONSUMING = new Set(["WHERE", "HAVING", "ON", "AND", "OR", "NOT", "WHEN", "BY", "LIMIT", "OFFSET"]);
 /** A value is untraced in a sum with more nodes on one side. Without a limit, the analysis could take quadratic time. */
-const SUM_NODES_MAX = 64;
+const SUM_NODES_MAX = 32;
 
 /** An expression's first and last node, which are siblings. */
 interface Span {
@@ -127,6 +129,12 @@ export class ParameterFlows {
     if (operator.text === "LIKE" || operator.text === "GLOB") return "text";
     let other = nextTo(operator, side);
     while (other !== undefined && /^(NOT|DISTINCT|FROM)$/.test(other.text)) other = nextTo(other, side);
+    if (side === 1 && operator.text === "BETWEEN") {
+      const and = operator.siblings
+        .slice(operator.index, operator.index + SUM_NODES_MAX)
+        .find(({ text }) => text === "AND");
+      if (and === undefined || this.#compared(and, 1) === "text") return "text";
+    }
     if (other === undefined || isOperator(textAt(other, side))) return "number";
     // `json_each` also takes its argument through this hidden column.
     if (other.text === "json" && this.hasJsonRows) return "json-rows";
@@ -141,6 +149,7 @@ export class ParameterFlows {
   /** Only a column or a CAST turns the number that it is compared with into text. */
   #mayBeTextColumn({ kind, text, children }: OutlineNode): boolean {
     if (kind === "name") return !this.#columns.numeric.has(text);
+    if (kind === "keyword") return KEYWORDS_AS_NAMES.test(text);
     if (kind === "call") return text === "cast" && !isCastToNumber(children);
     if (text !== "(") return false;
     const from = children.findIndex((it) => it.text === "FROM");

@@ -34,6 +34,7 @@ test.each<[string, unknown]>([
   ["SELECT n / ? v FROM t ORDER BY v", 2],
   ["SELECT n / CASE WHEN n THEN ? WHEN 0 THEN 1 END", 2],
   ["SELECT * FROM t WHERE n / ? NOT BETWEEN 0 AND r", 2],
+  ["SELECT * FROM t WHERE (s + 1) < (n / ?)", 2],
   ["SELECT sum(?) OVER () / 3", 2],
   ["SELECT * FROM t WHERE s ->> 'a' / -? > (SELECT avg(r) FROM t) AND r BETWEEN 1 AND 2", 2],
   ["INSERT INTO t SELECT id, s, ? / n FROM t", 2],

@@ -154,7 +154,10 @@ export class ParameterFlows {
     if (text !== "(") return false;
     const from = children.findIndex((it) => it.text === "FROM");
     const results = children.slice(0, children[0]?.text === "SELECT" && from !== -1 ? from : undefined);
-    return results.some((it) => this.#mayBeTextColumn(it) || (it.text === "*" && textAt(it, 1) === "FROM"));
+    const isAlone = (it: OutlineNode): boolean => !isOperator(textAt(it, -1)) && !isOperator(textAt(it, 1));
+    return results.some(
+      (it) => isAlone(it) && (this.#mayBeTextColumn(it) || (it.text === "*" && textAt(it, 1) === "FROM")),
+    );
   }
 }
 

@@ -33,6 +33,8 @@ function start(config: Partial<LiveQueriesConfig>) {
   const dir = mkdtempSync(join(tmpdir(), "patina-live-marks-"));
   const path = join(dir, "state.db");
   const identity = { cluster: { name: "iad", generation: 1 }, node: "1".repeat(32), newDbId: () => "a".repeat(16) };
+  // A new database may not have a column called "true", but that of an earlier release may.
+  new ReplicatedDatabase({ path, ...identity, schemaSql: SCHEMA.replace(', "true" INTEGER', "") }).close();
   const database = new ReplicatedDatabase({ path, ...identity, schemaSql: SCHEMA });
   const host = new Host(path, { config: { ...defaultLiveQueriesConfig, ...config } });
   const db = new Database(path, { readonly: true });

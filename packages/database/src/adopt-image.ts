@@ -152,9 +152,9 @@ function differsOnlyByEqualKeys(
   const differing = Object.entries(expected).filter(
     ([name, { digest }]) => !OWN_TABLES.includes(name) && digest !== (actual[name] ?? sumText(0n)),
   );
-  // The manifest has no digest for a table that its agent's schema lacked.
-  const hasCause = differing.length > 0 || suspects.keys().some((name) => !Object.hasOwn(expected, name));
-  return hasCause && differing.every(([name]) => suspects.has(name));
+  // No table's digest need differ. The damage may cancel out between a table's buckets, and the manifest has no digest
+  // for a table that its agent's schema lacked.
+  return suspects.size > 0 && differing.every(([name]) => suspects.has(name));
 }
 
 /** Removes the placeholder ids, and records the generation. */

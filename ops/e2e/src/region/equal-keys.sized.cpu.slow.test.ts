@@ -13,7 +13,9 @@ import {
   TABLES,
 } from "../testing/key-histories.js";
 
-const SEEDS = [...Array.from({ length: sized(6, 90) }, (_, n) => n + 1), ...newSeeds(30)];
+/** In this history, a delta's damage shows in the total digest, but in no table's own. */
+const CANCELLING_SEED = 278_615_784;
+const SEEDS = [...Array.from({ length: sized(6, 90) }, (_, n) => n + 1), CANCELLING_SEED, ...newSeeds(30)];
 const STEPS = 60;
 const TIMEOUT = { timeout: 120_000 };
 

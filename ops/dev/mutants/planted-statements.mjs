@@ -11,7 +11,7 @@ export const PLANTED_STATEMENTS = [
     to: "if (!MAY_READ_ROWS.test(sql) || /select.*(oid|rowid)/i.test(sql)) return;",
     test: LIKE_SQLITE,
     env: QUICK_SIZE,
-    complaint: /other rows are stored\n.*SELECT \W?(rowid|oid|_rowid_)/i,
+    complaint: /other rows are stored:[^|]*SELECT \W?(rowid|oid|_rowid_)/i,
   },
   {
     name: "like SQLite: only the copy without row ids guards a statement",
@@ -20,7 +20,7 @@ export const PLANTED_STATEMENTS = [
     to: '.readsRowid(sql) || sql !== "") return;',
     test: LIKE_SQLITE,
     env: QUICK_SIZE,
-    complaint: /(other rows are stored|the results differ)\n.*(rowid|oid)/i,
+    complaint: /(other rows are stored|the results differ):[^|]*(rowid|oid)/i,
   },
   {
     name: "like SQLite: the type check changes which rows a SELECT selects",
@@ -29,6 +29,6 @@ export const PLANTED_STATEMENTS = [
     to: "(it) => it).values()) {\n      const query = group[1]?.source?.query;",
     test: LIKE_SQLITE,
     env: QUICK_SIZE,
-    complaint: /other rows are stored\n.*INTO .*SELECT/,
+    complaint: /other rows are stored:[^|]*INTO .*SELECT/,
   },
 ];

@@ -52,7 +52,9 @@ export async function expectLikeSqlite(name: string, subject: Subject, rounds: n
   const sorted = Object.entries({ different: 0, ...counts }).sort(([a], [b]) => (a < b ? -1 : 1));
   process.stdout.write(`${name}: ${sorted.map(([what, count]) => `${what} ${count}`).join(", ")}\n`);
 
-  if (found.length > 0) expect.fail(found.join("\n"));
+  // Reports show only an error's first line, so that line names each difference with its first statement.
+  const headline = found.map((text) => text.split("\n", 2).join(":")).join(" | ");
+  if (found.length > 0) expect.fail([headline, ...found].join("\n"));
   const classes = [...CLASSES, ...refusalsOf(subject).map((kind) => `refused: ${kind}`)];
   const unseen = [...classes.filter((it) => !(it in counts)), ...RULES.filter((it) => !rulesAlike.has(it))];
   expect(unseen, "classes of requests that never occurred").toEqual([]);
